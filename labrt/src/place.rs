@@ -24,6 +24,35 @@ pub fn is_in(place: &Location<'_>, part: &str) -> bool {
         || if cfg!(windows) { contains_slashed(path, part) } else { path.contains(part) }
 }
 
+/// The part of the project that a source file belongs to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Owner {
+    /// `labrt` or `labrpc`.
+    Simulator,
+    /// A crate in `harness`, or a lab's tester that calls the solution.
+    Harness,
+    /// Anything else, such as a solution, a scenario or a third-party crate.
+    Other,
+}
+
+/// Returns the owner of a source file, given as `file` or `file:line` with either separator.
+///
+/// Only a crate's whole folder name, followed by `src`, counts. A user's own `test-harness` or `harness/src` does not.
+pub fn owner(path: &str) -> Owner {
+    let mut parents = ("", "");
+    for name in path.split(['/', '\\']) {
+        match (parents, name) {
+            ((_, "labrt" | "labrpc"), "src") => return Owner::Simulator,
+            (("harness", "linearize" | "timeline") | ("shardkv" | "raftext", "check"), "src") => {
+                return Owner::Harness;
+            }
+            (("harness", folder), "src") if folder.starts_with("lab") => return Owner::Harness,
+            _ => parents = (parents.1, name),
+        }
+    }
+    Owner::Other
+}
+
 /// Returns `true` if `path` is a source file of one of the crates in `folders`.
 pub fn is_in_crates(path: &str, folders: &[&str]) -> bool {
     let is_in = |folder: &&str| {
@@ -57,6 +86,24 @@ fn contains_slashed(path: &str, part: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_projects_own_crates_have_an_owner() {
+        for (path, expected) in [
+            ("labrt/src/time.rs:12", Owner::Simulator),
+            (r"C:\raftlab\labrpc\src\end.rs", Owner::Simulator),
+            ("/raftlab/harness/labworld/src/group/mod.rs", Owner::Harness),
+            (r"harness\linearize\src\check.rs", Owner::Harness),
+            ("shardkv/check/src/wire.rs", Owner::Harness),
+            ("shardkv/src/server.rs", Owner::Other),
+            ("collabrt/src/lib.rs", Owner::Other),
+            ("test-harness/lab/src/lib.rs", Owner::Other),
+            ("harness/src/labels.rs", Owner::Other),
+            ("check/src/lib.rs", Owner::Other),
+        ] {
+            assert_eq!(owner(path), expected, "{path}");
+        }
+    }
 
     #[test]
     fn either_separator_matches() {

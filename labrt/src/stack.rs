@@ -9,7 +9,7 @@ use std::env;
 use std::path::Path;
 
 use crate::blame::is_in_workspace;
-use crate::place::{is_in_crates, with_slashes, without_build_folder};
+use crate::place::{Owner, is_in_crates, owner, with_slashes, without_build_folder};
 
 /// The maximum number of callers that a report lists. Only recursive code has a deeper call stack.
 const MAX_CALLERS: usize = 40;
@@ -19,14 +19,7 @@ const MAX_CALLERS: usize = 40;
 /// A location is `file:line`, or just `file` if the line was optimized out. Frames in system libraries, std, labrt,
 /// labrpc, labheap and registry crates are skipped.
 pub fn frames_of_lab_code(backtrace: &Backtrace) -> Vec<(String, String)> {
-    const RUNTIME: [&str; 6] = [
-        "/rustc/",
-        "/rustlib/src/",
-        "/labrt/src/",
-        "/labrpc/src/",
-        "/core/heap/src/",
-        "/registry/src/",
-    ];
+    const RUNTIME: [&str; 4] = ["/rustc/", "/rustlib/src/", "/labheap/src/", "/registry/src/"];
     let here = env::current_dir().unwrap_or_default();
     // If the workspace was copied or moved, crates that cargo has not rebuilt still refer to the old folder.
     let former = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
@@ -36,6 +29,7 @@ pub fn frames_of_lab_code(backtrace: &Backtrace) -> Vec<(String, String)> {
         let file = here.join(with_slashes(file).trim_start_matches("./"));
         let whole = with_slashes(&file.to_string_lossy());
         let is_runtime = file.extension().is_none_or(|extension| extension != "rs")
+            || owner(&whole) == Owner::Simulator
             || RUNTIME.iter().any(|path| whole.contains(path));
         let relative = roots.iter().flatten().find_map(|root| file.strip_prefix(root).ok());
         let mut place = relative.map_or(whole, |path| with_slashes(&path.to_string_lossy()));
@@ -63,7 +57,7 @@ pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<
         *at = without_build_folder(at, solution).to_owned();
     }
     frames.retain(|(_, at)| match solution {
-        [] => is_in_workspace(at) && !at.starts_with("harness/"),
+        [] => is_in_workspace(at) && owner(at) != Owner::Harness,
         _ => is_in_crates(at, solution),
     });
     describe(place, &frames)

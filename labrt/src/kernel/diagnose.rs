@@ -13,7 +13,7 @@ use super::tasks::State;
 use super::waits::Key;
 use crate::node::LiveTask;
 use crate::outcome::seconds;
-use crate::place::{self, file_line};
+use crate::place::{self, Owner, file_line};
 use crate::sim::FailureKind;
 
 /// The maximum number of tasks that a failure message describes individually. The rest are only counted.
@@ -34,9 +34,7 @@ struct Edge {
 
 /// Returns `false` for a line of the harness or of a lab's tester, which a message must not blame.
 fn is_under_test(at: &Location<'_>) -> bool {
-    !["harness/lab", "shardkv/check/", "raftext/check/"]
-        .iter()
-        .any(|folder| place::is_in(at, folder))
+    place::owner(at.file()) != Owner::Harness
 }
 
 impl Kernel {

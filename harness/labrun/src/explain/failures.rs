@@ -1,7 +1,7 @@
 //! Builds reports for failures that do not come from the tester's checks, such as panics, deadlocks and timeouts.
 
 use labrt::blame::{Panic, Stall, is_in_workspace};
-use labrt::place::{is_in_crates, without_build_folder};
+use labrt::place::{Owner, is_in_crates, owner, without_build_folder};
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
 use labworld::names::is_client;
@@ -74,7 +74,8 @@ fn without_waiting(end: &sim::Failure, test: &Test) -> Failure {
         hint += ". If the loop does end, raise the limit: `scenario(..).max_calls_without_wait(n)`";
     }
     let message = match end.message.split_once(", the last at ") {
-        Some((count, place)) if is_simulators(place) => count,
+        // A line of the simulator itself tells a user nothing.
+        Some((count, place)) if owner(place) == Owner::Simulator => count,
         _ => &end.message,
     };
     // Outside the labs, users' tests pass the title to `expect_failure`.
@@ -84,11 +85,6 @@ fn without_waiting(end: &sim::Failure, test: &Test) -> Failure {
         .expected("a task soon sleeps, or blocks on a condition variable or channel")
         .observed(format!("{}, {} {message}", at(end.at), of(end.task.as_ref())))
         .hint(hint)
-}
-
-/// Returns `true` for a line of the simulator itself, which tells a user nothing.
-pub(crate) fn is_simulators(place: &str) -> bool {
-    place.contains("labrt/src/") || place.contains("labrpc/src/")
 }
 
 /// Returns the failure for a run that the watchdog stopped.

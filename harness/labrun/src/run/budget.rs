@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use labrecord::TOO_MUCH_MEMORY;
 use labrecord::model::Resource;
 use labrt::budget::{self, Ruling, Share, Usage};
-use labrt::place::file_line;
+use labrt::place::{Owner, file_line, owner};
 use labrt::sim;
 use labrt::time::Duration;
 use labsupervisor::worker;
@@ -19,7 +19,6 @@ use labworld::text::at;
 use labworld::{Failure, Measures};
 use parking_lot::Mutex;
 
-use crate::explain::failures::is_simulators;
 use crate::run::habits::Habits;
 use crate::test::Test;
 
@@ -189,13 +188,15 @@ fn list(heading: &str, shares: &[Share], amount: impl Fn(&Share) -> u64, unit: &
     let mut text = if shares.is_empty() { String::new() } else { format!("; {heading}:") };
     for share in shares.into_iter().take(3) {
         let (amount, spawned) = (amount(share), file_line(share.spawned_at));
-        let tasks = if is_simulators(&spawned) {
+        let tasks = if owner(&spawned) == Owner::Simulator {
             "started by the simulator, as RPC handlers are"
         } else {
             &format!("spawned at {spawned}")
         };
         let _ = write!(text, "\n  {amount} {unit}: {tasks} ({} alive)", share.alive);
-        if let Some(place) = share.waited_at.map(file_line).filter(|place| !is_simulators(place)) {
+        if let Some(place) =
+            share.waited_at.map(file_line).filter(|at| owner(at) != Owner::Simulator)
+        {
             let _ = write!(text, ", last waited at {place}");
         }
     }

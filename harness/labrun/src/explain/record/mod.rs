@@ -133,7 +133,7 @@ impl Drop for Stop {
 /// anywhere outside the harness.
 pub(crate) fn is_under_test(solution: &[&str], at: &Location<'_>) -> bool {
     if solution.is_empty() {
-        !place::is_in(at, "harness/")
+        place::owner(at.file()) != place::Owner::Harness
     } else {
         place::is_in_crates(at.file(), solution)
     }
