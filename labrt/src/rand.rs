@@ -139,8 +139,8 @@ pub fn rng() -> NodeRng {
     NodeRng { _private: () }
 }
 
-/// An alias for [`rng`], under the name that older versions of `rand` used.
-#[deprecated = "use `rng()` instead; `gen` and `gen_range` have been renamed to `random` and `random_range`"]
+/// An alias for [`rng`], under the name that `rand` 0.8 used. That version's `gen` and `gen_range` are now called
+/// `random` and `random_range`.
 pub fn thread_rng() -> NodeRng {
     rng()
 }

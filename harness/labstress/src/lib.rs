@@ -39,10 +39,9 @@
 //! rest replay the choices that led to a rarely reached state. States are identified in two ways: an *outline*
 //! (`state.rs`) describes one event, and a *shape* (`shape.rs`) describes how the servers' logs differ.
 //!
-//! `Scope::choices` decides which choices an event offers, and `search/explorer.rs` implements them. `labworld`'s
-//! `Choice` is exhaustive and released, so it cannot gain a variant. To explore a new fault, offer an existing choice
-//! at more events, or let the seed select a variation of it, using a new random stream. The reference solution must
-//! still pass, and `make methods` should find a buggy Raft that only the new fault exposes.
+//! `Scope::choices` decides which choices an event offers, and `search/explorer.rs` implements them. To explore a new
+//! fault, add a variant to `labworld`'s `Choice`, or offer an existing choice at more events. The reference solution
+//! must still pass, and `make methods` should find a buggy Raft that only the new fault exposes.
 
 #[cfg(test)]
 mod fault_tests;
