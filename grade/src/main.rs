@@ -6,13 +6,15 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 #[cfg(feature = "formats")]
 use grade::commands::package;
-use grade::commands::{Student, diff, doctor, handout, learn, luck, merge, run, similar, term};
+use grade::commands::{diff, doctor, handout, luck, merge, run, similar, term};
 #[cfg(unix)]
 use grade::sandbox;
+use lablearn::learn;
+use labstudent::commands::Command as Student;
 
 /// Run seed sweeps, compute scores, and grade untrusted submissions.
 #[derive(Debug, Parser)]
-#[command(version = grade::VERSION.as_str())]
+#[command(version = labstudent::VERSION.as_str())]
 struct Options {
     /// Path to the workspace, or to any folder inside it.
     #[arg(long, default_value = ".", global = true)]

@@ -7,8 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use grade::files::workspace::{self, Files, is_source_of};
-use grade::files::{archive, read_json};
+use grade::files::archive;
+use labworkspace::files::read_json;
+use labworkspace::files::workspace::{self, Files, is_source_of};
 use serde_json::{Value, json};
 
 const SECRET: &str = "s3cret";

@@ -13,8 +13,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use lablearn::handout::update::{Deleted, Handout};
-use lablearn::handout::{self, DEFAULT_FOLDER, MOVE_IT, Tree, folder, titled};
-pub use lablearn::handout::{Reader, staff};
+use lablearn::handout::{self, DEFAULT_FOLDER, MOVE_IT, Reader, Tree, folder, staff, titled};
 use labworkspace::cargo;
 
 use crate::files::scratch::Scratch;

@@ -10,8 +10,3 @@ pub mod package;
 pub mod run;
 pub mod similar;
 pub mod term;
-
-pub use lablearn::learn;
-pub use labstudent::commands::{
-    Command as Student, book, debug, lint, points, scan, submit, sweep, switch,
-};

@@ -1,6 +1,6 @@
-//! Reads submission archives, and re-exports the file utilities from the other `grade` crates.
+//! Reads submission archives, and gives this crate one path to the file utilities of the other `grade` crates.
 
 pub mod archive;
 
-pub use labstudent::{hash, ledger};
-pub use labworkspace::files::*;
+pub(crate) use labstudent::{hash, ledger};
+pub(crate) use labworkspace::files::*;

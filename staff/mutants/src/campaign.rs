@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use grade::print::print;
+use labstudent::print::print;
 use parking_lot::Mutex;
 
 use crate::detection_rate::DetectionRate;

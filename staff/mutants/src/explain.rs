@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use grade::print::print;
 use labrecord::{RunRecord, Verdict};
+use labstudent::print::print;
 use serde::{Deserialize, Serialize};
 use timeline::model::Micros;
 use timeline::why::Postmortem;

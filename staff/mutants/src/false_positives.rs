@@ -5,7 +5,7 @@ use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, Result, ensure};
-use grade::print::print;
+use labstudent::print::print;
 use timeline::why::Postmortem;
 
 use crate::mutant::Mutant;

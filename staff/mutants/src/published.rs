@@ -56,7 +56,7 @@ fn updated(page: &str, counts: &[(&str, Counts)]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use grade::labs::Labs;
+    use labworkspace::labs::Labs;
 
     use super::*;
 

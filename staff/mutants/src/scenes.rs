@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, ensure};
-use grade::print::print;
 use labrecord::Verdict;
+use labstudent::print::print;
 
 use crate::Options;
 use crate::mutant::Mutant;

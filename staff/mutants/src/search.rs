@@ -1,8 +1,8 @@
 //! Runs systematic exploration on Rafts, and prints the first list of forced choices that fails, if there is one.
 
 use anyhow::{Result, ensure};
-use grade::print::print;
 use labrecord::Verdict;
+use labstudent::print::print;
 
 use crate::Options;
 use crate::mutant::Mutant;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context as _, Result, ensure};
-use grade::print::print;
 use labrecord::Verdict;
+use labstudent::print::print;
 
 use crate::Options;
 use crate::mutant::Mutant;

@@ -2,8 +2,8 @@
 //! conjunct that the bug violates. It reads the runs that `explain` has recorded.
 
 use anyhow::{Context as _, Result};
-use grade::print::print;
 use labspec::Conjunct;
+use labstudent::print::print;
 
 use crate::mutant::Mutant;
 use crate::{Options, read_run};

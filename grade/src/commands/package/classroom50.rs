@@ -11,11 +11,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use lablearn::handout::Reader;
 use serde_json::json;
 
 use super::contents::{Package, TimeLimit};
 use super::output::write_folder;
-use crate::commands::handout::Reader;
 use crate::files::archive;
 
 /// The limit is that of the whole job, which also installs the toolchain and publishes the results.

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use humantime::format_duration;
+use lablearn::handout::Reader;
 
 use super::selection::Selection;
 use super::vendor::vendor;
-use crate::commands::handout::{self, Reader};
+use crate::commands::handout;
 use crate::files::hash;
 use crate::files::workspace::{Files, PRISTINE};
 use crate::labs::Labs;
@@ -65,7 +66,7 @@ impl Package {
         time_limit: Option<Duration>,
     ) -> Result<Package> {
         ensure!(!secret.trim().is_empty(), "--secret must not be empty");
-        let staff = handout::staff(&root)?;
+        let staff = lablearn::handout::staff(&root)?;
         let of_file = Labs::of_course(&root)?;
         let term = Course::find(None, &root, &of_file)?;
         let assignment = assignment.map(|name| term.assignment(name)).transpose()?.cloned();

@@ -15,11 +15,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
+use lablearn::handout::Reader;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
 use super::contents::{Package, TimeLimit};
-use crate::commands::handout::Reader;
 use crate::files::ledger;
 use crate::print::print;
 

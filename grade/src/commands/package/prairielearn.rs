@@ -13,11 +13,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
+use lablearn::handout::Reader;
 use serde_json::json;
 
 use super::contents::{Package, TimeLimit, below};
 use super::output::write_folder;
-use crate::commands::handout::Reader;
 use crate::files::hash;
 
 const TIME_LIMIT: TimeLimit = TimeLimit {

@@ -6,9 +6,9 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use lablearn::handout::Reader;
 use serde_json::{Value, json};
 
-use crate::commands::handout::Reader;
 use crate::commands::run;
 use crate::files::workspace::Files;
 use crate::labs::Labs;

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use grade::print::print;
+use labstudent::print::print;
 use parking_lot::Mutex;
 
 use super::log::Log;

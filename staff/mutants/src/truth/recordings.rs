@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
-use grade::print::print;
 use labrecord::Seed;
+use labstudent::print::print;
 use timeline::Run;
 
 use crate::mutant::Mutant;
