@@ -5,13 +5,12 @@
 
 use std::fmt;
 
-use crate::compat::stored;
 use crate::finding::choose;
 use crate::layout::{command_line, labelled_line, wrap};
 use crate::record::{Record, SHOWN_BY_VIEW, effort_line};
 use crate::report::{Report, Verdict};
 use crate::run_record::{DoesNotRepeat, RunRecord};
-use crate::{SHRINK_MORE, advice, shell};
+use crate::{SHRINK_MORE, advice, shell, stored};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
 

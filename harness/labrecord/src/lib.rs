@@ -20,10 +20,10 @@
 //! This crate does not depend on any lab crate, so the grader builds even if a student's Raft does not.
 
 mod advice;
-mod compat;
 mod explained;
 #[doc(hidden)]
 pub mod finding;
+mod former_titles;
 mod layout;
 pub mod model;
 mod order;
@@ -42,6 +42,7 @@ mod shrunk;
 #[doc(hidden)]
 pub mod standing;
 mod stop;
+mod stored;
 mod text;
 mod time;
 mod track;
@@ -51,9 +52,9 @@ pub mod words;
 #[doc(hidden)]
 pub use advice::Exclusion;
 #[doc(hidden)]
-pub use compat::RENAMED;
-#[doc(hidden)]
 pub use explained::{RenderOptions, Rendered};
+#[doc(hidden)]
+pub use former_titles::RENAMED;
 #[doc(hidden)]
 pub use layout::{LABELS, WIDTH, command_line, labelled_line, set_width, width, wrap};
 #[doc(hidden)]

@@ -6,11 +6,11 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::compat::stored::Stored;
 use crate::finding::Finding;
 use crate::record::{Record, append_line};
 use crate::seed::Seed;
 use crate::stop::Stop;
+use crate::stored::Stored;
 
 /// The result of running one test on one seed.
 ///
@@ -67,7 +67,7 @@ pub struct RunRecord {
 }
 
 /// The facts behind a report's text. Workers send them to their supervisors. Files have only the text, from which
-/// `compat` recovers what it can.
+/// `stored.rs` recovers what it can.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

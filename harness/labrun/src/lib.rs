@@ -39,7 +39,6 @@
 
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
-mod compat;
 mod explain;
 mod explore;
 pub mod kit;

@@ -3,7 +3,7 @@
 use labrecord::finding::{Finding, Source};
 use labrecord::{Report, RunRecord, Stall, TOO_MUCH_MEMORY, excerpt};
 
-use crate::compat::{Abort, abort_in};
+use crate::abort_message::{Abort, abort_in};
 
 /// Replaces the record's report with one about the abort. Returns `false` if the output does not reveal a cause.
 pub fn explain(record: &mut RunRecord, printed: &str) -> bool {

@@ -23,9 +23,9 @@
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the simulation")]
 
 pub mod abort;
+mod abort_message;
 pub mod arguments;
 pub mod clock;
-mod compat;
 pub mod describe;
 pub mod event;
 pub mod handover;

@@ -13,7 +13,7 @@
 //! | `snapshot`, `restart` | the run had one |
 
 use self::Exclusion::{InEnding, NoRestart, NoSnapshot};
-use crate::compat::RENAMED;
+use crate::former_titles::RENAMED;
 use crate::record::Record;
 use crate::run_record::RunRecord;
 

@@ -26,10 +26,10 @@ use labsupervisor::worker;
 use labworld::report::Attachment;
 
 use self::shrink::{Smaller, shrink};
-use crate::compat;
 use crate::kit::Analysis;
 use crate::method::Method;
 use crate::output::artefacts;
+use crate::replay::former_names;
 use crate::run::repeat::Allowance;
 use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::variables::Values;
@@ -236,8 +236,9 @@ impl TestCase {
         if !run.is_vacuous {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             let own = analysis.findings();
-            findings
-                .extend(own.unwrap_or_else(|| compat::findings_of(&mut *analysis, record, lock)));
+            findings.extend(
+                own.unwrap_or_else(|| former_names::findings_of(&mut *analysis, record, lock)),
+            );
         }
         match stops {
             Some(stops) => stops.place(&mut findings),

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use labworld::choices::{FAULT_IS_MISSING, Happened, Verb};
 use labworld::report::{Failure, Verdict};
 
+use super::former_names::is_same_failure;
 use super::{Line, Replay, choice_notes, holds_at_any_pace, lines, notes};
-use crate::compat::is_same_failure;
 use crate::run::Run;
 
 impl Replay {

@@ -29,6 +29,7 @@
 //! - Version 6 has those of them that are in calls that can switch tasks anyway.
 
 mod fit;
+pub(crate) mod former_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
@@ -259,7 +260,7 @@ impl Replay {
             "version" if value == "5" => add(&mut kept.faults, value, Some(VERSION_5))?,
             "version" if value == "6" => add(&mut kept.faults, value, Some(VERSION_6))?,
             "version" if ["2", "3", "4"].contains(&value) => {}
-            "test" => crate::compat::current_test_name(value).clone_into(test),
+            "test" => former_names::current_test_name(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
             "fails" => value.clone_into(fails),
             "fault" => add(&mut kept.faults, value, step(true))?,

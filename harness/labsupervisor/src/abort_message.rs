@@ -1,4 +1,4 @@
-//! Reads the last words of a worker that aborts.
+//! Parses the message that a worker prints when it aborts.
 //!
 //! A dying process cannot send a record, so labrt or std prints a message. A grader must understand the tests of every
 //! release, so the phrases below are a fixed format: labrt may reword only the text around them.

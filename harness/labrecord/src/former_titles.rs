@@ -1,6 +1,4 @@
-//! Items that are kept for the stored records and replay files of earlier releases.
-
-pub(crate) mod stored;
+//! The former failure titles that stored records and replay files may have.
 
 /// Pairs of (old, current) titles that one check has reported. Replay files accept the old title
 /// for the current one, and advice that is listed under either applies to both.
