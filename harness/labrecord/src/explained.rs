@@ -188,7 +188,7 @@ impl Conclusion {
             let hint = choice
                 .earlier
                 .map_or_else(|| report.hint.clone(), |shown| choice.hint(Some(shown)));
-            // Files and users' kits supply the hint as text.
+            // A record from a file has no findings, only the text of its hint.
             conclusion.report.hint = stored::without_quotation(&hint, &earlier.text);
         }
         conclusion.progress = lines(record.details.progress.as_deref());

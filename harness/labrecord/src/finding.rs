@@ -1,6 +1,6 @@
 //! The results of all analyses of a failure, and the one function that ranks them.
 //!
-//! An analysis never edits a report. It returns [`Finding`]s, from which [`choose`] derives the report's hint, its
+//! An analysis never edits a report. It returns [`Finding`]s, from which `choose` derives the report's hint, its
 //! `earlier` line and the debugger's stop.
 
 use std::time::Duration;
@@ -40,6 +40,7 @@ pub enum Source {
 /// Something that an analysis has learned about a failure.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
+    /// The kind of evidence, which decides the finding's rank.
     pub source: Source,
     /// Where to look for the bug. Empty if the evidence does not tell.
     pub hint: String,
@@ -75,6 +76,7 @@ impl Finding {
 }
 
 /// The findings that a report shows.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Choice<'a> {
     hints: Vec<&'a Finding>,
@@ -86,6 +88,7 @@ pub struct Choice<'a> {
 }
 
 /// Ranks the findings about one failure. Of two findings from the same source, the first is preferred.
+#[doc(hidden)]
 pub fn choose(findings: &[Finding]) -> Choice<'_> {
     use Source::{Check, Contradiction, Exit, Lock, Pattern, Progress, Violation};
     // A server has a good reason not to act if its task has exited, or if its service is at fault.
@@ -142,7 +145,7 @@ impl RunRecord {
     pub fn conclude(&mut self, new: impl IntoIterator<Item = Finding>) {
         let RunRecord { base, details, stop, .. } = self;
         let Some(report) = &mut base.report else { return };
-        // A user's kit may have replaced the hint.
+        // Start again if the report has been replaced, as it is after shrinking or an abort.
         if details.findings.is_empty() || report.hint != choose(&details.findings).hint(None) {
             let is_place = matches!(base.verdict, Verdict::Panic | Verdict::Deadlock);
             let source = if is_place { Source::Place } else { Source::Check };

@@ -21,7 +21,6 @@
 
 mod advice;
 mod explained;
-#[doc(hidden)]
 pub mod finding;
 mod former_titles;
 mod layout;
@@ -75,7 +74,6 @@ pub use seed::Seed;
 #[doc(hidden)]
 pub use shrunk::SHRINK_MORE;
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
-#[doc(hidden)]
 pub use stop::Stop;
 #[doc(hidden)]
 pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};

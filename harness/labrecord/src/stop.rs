@@ -18,6 +18,7 @@ pub struct Stop {
 
 impl Stop {
     /// A description of the expected syntax, for error messages.
+    #[doc(hidden)]
     pub const FORM: &str = "a server or client, and a time in seconds, as in S1@2.996";
 
     fn parse(text: &str) -> Option<Stop> {
@@ -39,14 +40,17 @@ impl FromStr for Stop {
 
 impl Stop {
     /// The directory for debugger scripts, relative to the workspace. `.vscode/launch.json` also refers to it.
+    #[doc(hidden)]
     pub const SCRIPTS: &str = "target/debugger";
 
     /// The name of the lldb script that sets a breakpoint in the solution's code. A test rewrites this script each time
     /// the test stops in the debugger.
+    #[doc(hidden)]
     pub const LLDB_FILE: &str = "arrive.lldb";
 
     /// The name of the script that gdb runs after reaching the solution's code. A test rewrites this script each time
     /// the test stops in the debugger.
+    #[doc(hidden)]
     pub const GDB_FILE: &str = "arrive.gdb";
 }
 

@@ -1,6 +1,7 @@
 //! Protocol-specific extensions to failure reports.
 //!
-//! A [`Kit`] is optional: without one, a failing run is still shrunk and still gets a timeline.
+//! A [`Kit`] is optional: without one, a failing run is still shrunk and still gets a timeline. To use a kit,
+//! pass it to [`Test::kit`](crate::Test::kit).
 
 use std::fmt::Debug;
 
@@ -8,7 +9,7 @@ use std::fmt::Debug;
 pub use labpage::happened::Protocol;
 use labpage::risk;
 use labrecord::Record;
-use labrecord::finding::Finding;
+pub use labrecord::finding::{Finding, Source};
 use labrecord::model::{Run, Sample};
 use labrt::time::Duration;
 use labworld::Failure;
@@ -66,18 +67,12 @@ pub trait Analysis {
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
-    /// Returns this analysis's findings. If it returns `None`, they are derived from [`explain`](Self::explain).
-    #[doc(hidden)]
-    fn findings(&self) -> Option<Vec<Finding>> {
-        None
-    }
-
-    /// Adds this analysis's findings to the run's record, and returns the suspected cause.
+    /// Returns what this analysis has learned about the failure.
     ///
-    /// Implementations must preserve the report's account of what the failed check observed. They may replace the
-    /// report's hint if the recording shows a different cause.
-    fn explain(&mut self, _record: &mut Record) -> Blame {
-        Blame::default()
+    /// The runner ranks these findings together with its own, and derives the report's hint and `earlier` line from
+    /// them. [`Finding::shown`] creates a finding from a broken rule and its evidence.
+    fn findings(&self) -> Vec<Finding> {
+        Vec::new()
     }
 
     /// Renders the run's timeline page, and sets [`Record::lost`] to a description of when the failure became likely.
@@ -94,15 +89,6 @@ impl Analysis for Run {
         self.copy_hint(record);
         labpage::page(&self)
     }
-}
-
-/// The suspected cause of a failure, according to an [`Analysis`].
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Blame {
-    /// The rule that was probably broken, or `None` if the analysis found no cause.
-    pub rule: Option<&'static str>,
-    /// `true` if the report already identifies the lock that blocked a task.
-    pub names_lock: bool,
 }
 
 /// The result of checking a run against a formal specification.

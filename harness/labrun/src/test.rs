@@ -231,7 +231,6 @@ impl Test {
     }
 
     /// Sets the kit that adds protocol-specific analysis to failure reports.
-    #[doc(hidden)]
     pub const fn kit(self, kit: &'static dyn Kit) -> Test {
         Test { kit, ..self }
     }

@@ -4,9 +4,9 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use labrecord::finding::Finding;
 use labrecord::model::{Operation, Run, Sample};
-use labrecord::{Record, RunRecord, Verdict};
+use labrecord::{Record, Verdict};
 use labrun::Kit;
-use labrun::kit::{Analysis, Blame, Conformance, Protocol, Refusal};
+use labrun::kit::{Analysis, Conformance, Protocol, Refusal};
 use labtester::Failure;
 use raftapi::ServerId;
 use timeline::fields::Fields;
@@ -175,16 +175,8 @@ impl Analysis for Analysed {
         self.explanation.add_beginning(&record());
     }
 
-    fn findings(&self) -> Option<Vec<Finding>> {
-        Some(self.explanation.findings(&self.recording, &self.group))
-    }
-
-    /// The runner uses `findings` instead. This method serves users' kits that wrap this one.
-    fn explain(&mut self, record: &mut Record) -> Blame {
-        let mut concluded = RunRecord::new(record.clone());
-        concluded.conclude(self.findings().unwrap_or_default());
-        *record = concluded.base;
-        Blame { rule: self.explanation.cause(), names_lock: self.explanation.lock.is_some() }
+    fn findings(&self) -> Vec<Finding> {
+        self.explanation.findings(&self.recording, &self.group)
     }
 
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {

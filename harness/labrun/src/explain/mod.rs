@@ -29,7 +29,6 @@ use self::shrink::{Smaller, shrink};
 use crate::kit::Analysis;
 use crate::method::Method;
 use crate::output::artefacts;
-use crate::replay::former_names;
 use crate::run::repeat::Allowance;
 use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::variables::Values;
@@ -221,7 +220,7 @@ impl TestCase {
             recording.tracks.iter().find(|track| is_same && track.name == SCENARIO).cloned();
 
         // The rule checks need the whole run: they would misjudge a recording that starts partway through.
-        let mut analysis: Box<dyn Analysis> = if is_whole {
+        let analysis: Box<dyn Analysis> = if is_whole {
             self.test.kit.analyse(recording, is_same)
         } else {
             // Only the end of this long run was recorded. Long runs are often livelocks, whose cause usually comes
@@ -234,11 +233,7 @@ impl TestCase {
             analysis
         };
         if !run.is_vacuous {
-            let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
-            let own = analysis.findings();
-            findings.extend(
-                own.unwrap_or_else(|| former_names::findings_of(&mut *analysis, record, lock)),
-            );
+            findings.extend(analysis.findings());
         }
         match stops {
             Some(stops) => stops.place(&mut findings),

@@ -1,40 +1,6 @@
-//! The test names and failure titles that stored replay files may have, and the findings of a user's kit.
+//! The former test names and failure titles that stored replay files may have.
 
-use std::time::Duration;
-
-use labrecord::finding::{Finding, Source};
-use labrecord::model::micros;
-use labrecord::{EarlierViolation, RENAMED, Record, Verdict};
-
-use crate::kit::Analysis;
-
-/// Lets a user's kit edit the record, and returns those edits as findings. `lock` is the warning about a blocking lock.
-pub(crate) fn findings_of(
-    analysis: &mut dyn Analysis,
-    record: &mut Record,
-    lock: Option<&String>,
-) -> Vec<Finding> {
-    let hint = |record: &Record| record.report.as_ref().map(|report| report.hint.clone());
-    let original = hint(record);
-    let blame = analysis.explain(record);
-    if blame.names_lock {
-        record.warnings.retain(|warning| Some(warning) != lock);
-    }
-    let violation = |text| Finding::shown(Source::Violation, "", text);
-    // A panic's hint is always shown, and must stay ahead of its callers.
-    let is_ranked = record.verdict != Verdict::Panic;
-    let edited = hint(record)
-        .filter(|hint| is_ranked && (blame.rule.is_some() || Some(hint) != original.as_ref()));
-    let earlier = record.earlier.take().map(|EarlierViolation { virtual_seconds, text }| {
-        let at = Duration::try_from_secs_f64(virtual_seconds).unwrap_or_default();
-        Finding { at: Some(micros(at)), ..violation(text) }
-    });
-    edited
-        .map(|hint| Finding { hint, ..violation(String::new()) })
-        .into_iter()
-        .chain(earlier)
-        .collect()
-}
+use labrecord::RENAMED;
 
 /// Old test names in `torture_directed`, each paired with the current test that runs the same scenario.
 const DIRECTED: [(&str, &str); 10] = [
@@ -68,7 +34,7 @@ const DIRECTED: [(&str, &str); 10] = [
 const OLD_REPLIES: &str = "raft_3C::old_terms::replies_to_an_earlier_leadership_are_ignored";
 
 /// Returns a test's current path.
-pub(crate) fn current_test_name(test: &str) -> &str {
+pub(super) fn current_test_name(test: &str) -> &str {
     let name = test.strip_prefix("torture_directed::");
     DIRECTED.iter().find(|(former, _)| Some(*former) == name).map_or(test, |(_, current)| current)
 }
@@ -157,51 +123,9 @@ const OUTPUT: [&[&str]; 2] = [
 
 /// Returns `true` if two titles may name the same failure. `in_file` is the title in a replay file, and `title` is the
 /// title that is reported now.
-pub(crate) fn is_same_failure(in_file: &str, title: &str) -> bool {
+pub(super) fn is_same_failure(in_file: &str, title: &str) -> bool {
     in_file == title
         || TITLES.contains(&(in_file, title))
         || RENAMED.contains(&(in_file, title))
         || (OUTPUT[0].contains(&in_file) && OUTPUT[1].contains(&title))
-}
-
-#[cfg(test)]
-mod tests {
-    use labrecord::model::Sample;
-    use labrecord::{About, RenderOptions, Report, RunRecord, Seed};
-
-    use super::*;
-    use crate::kit::Blame;
-
-    struct Editor;
-
-    impl Analysis for Editor {
-        fn explain(&mut self, record: &mut Record) -> Blame {
-            record.report.as_mut().unwrap().hint += " edited; the run shows: a vote";
-            record.earlier = Some(EarlierViolation { virtual_seconds: 1.0, text: "a vote".into() });
-            Blame::default()
-        }
-
-        fn draw(self: Box<Self>, _: Vec<Sample>, _: &mut Record) -> String {
-            String::new()
-        }
-    }
-
-    #[test]
-    fn a_kits_hint_appears_once_and_before_a_panics_callers() {
-        let [test, lab, part, title] = ["a_1A::t", "a", "1A", ""].map(str::to_owned);
-        let mut record =
-            RunRecord::new(Record::new(&About { test, lab, part, title, points: 1 }, Seed(1)));
-        let [title, expected, observed, hint, rerun] = ["", "", "", "place", ""].map(str::to_owned);
-        record.report = Some(Report { title, expected, observed, hint, rerun });
-        record.verdict = Verdict::Panic;
-        record.conclude([]);
-
-        let findings = findings_of(&mut Editor, &mut record, None);
-        record.conclude(findings.into_iter().chain([Finding::new(Source::Place, "callers")]));
-        let text = record.render(RenderOptions::default()).conclusion;
-        assert!(
-            text.contains("hint       place edited\n             callers\n  earlier"),
-            "{text}"
-        );
-    }
 }

@@ -29,7 +29,7 @@
 //! - Version 6 has those of them that are in calls that can switch tasks anyway.
 
 mod fit;
-pub(crate) mod former_names;
+mod former_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
