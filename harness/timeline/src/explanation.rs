@@ -35,9 +35,6 @@ pub struct Explanation {
     pub diagnosis: Option<Diagnosis>,
     /// A description of the lock that kept a server from working, if that could explain the failure.
     pub lock: Option<String>,
-    /// The first safety violation in the run, if none of the run's violations could have caused the failure. Otherwise
-    /// `None`.
-    pub unrelated: Option<Finding>,
 }
 
 impl Explanation {
@@ -47,11 +44,11 @@ impl Explanation {
         let diagnosis = Diagnosis::of(run);
         let failure = Failure { run, verdict, diagnosis: diagnosis.as_ref() };
 
-        let before =
-            || findings.iter().filter(|found| found.at <= verdict.at && !is_consequence(found));
-        let causes: Vec<&Finding> = before().filter(|found| failure.can_follow(found)).collect();
+        let is_cause = |found: &&Finding| {
+            found.at <= verdict.at && !is_consequence(found) && failure.can_follow(found)
+        };
+        let causes: Vec<&Finding> = findings.iter().filter(is_cause).collect();
         let cause = failure.closest(&causes);
-        let unrelated = before().find(|found| cause.is_none() && is_about_safety(found)).cloned();
         let lock = failure.blocking_lock();
 
         // The report already shows the failing step, so do not repeat it as an earlier one.
@@ -60,9 +57,8 @@ impl Explanation {
                 && found.at + SAME_STEP > verdict.at
         };
         let earlier = cause.filter(|found| !is_failure(found)).cloned();
-        let mut all =
-            Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated };
-        if all.cause() != Some(Cause::Locks.hint()) {
+        let mut all = Explanation { violation: cause.cloned(), earlier, diagnosis, lock };
+        if all.cause() != Some(Cause::Locks) {
             all.lock = None;
         }
         all
@@ -81,12 +77,12 @@ impl Explanation {
         self.earlier = early.earlier;
     }
 
-    /// Returns the rule that is most likely broken.
-    pub fn cause(&self) -> Option<&'static str> {
+    /// Returns the cause whose hint the report would show.
+    fn cause(&self) -> Option<Cause> {
         match choose(&self.findings(&Run::default(), "")).cause?.source {
-            Source::Lock => Some(Cause::Locks.hint()),
-            Source::Violation => self.earlier.as_ref().map(|found| found.hint),
-            _ => self.diagnosis.as_ref().map(|found| found.hint.text),
+            Source::Lock => Some(Cause::Locks),
+            Source::Violation => self.earlier.as_ref()?.cause,
+            _ => self.diagnosis.as_ref().map(|found| found.hint.cause),
         }
     }
 
@@ -111,15 +107,13 @@ impl Explanation {
                 ),
             };
             let is_omission = found.rule.is_about_timing() || found.act == Act::Answer;
-            Reported {
-                is_omission,
-                ..shown(Source::Violation, found.hint, text).on(node, found.at)
-            }
+            let rule = found.cause.map_or("", Cause::hint);
+            Reported { is_omission, ..shown(Source::Violation, rule, text).on(node, found.at) }
         });
         let pattern = self.diagnosis.as_ref().map(|Diagnosis { seen, hint }| Reported {
             is_conclusive: false,
             is_omission: hint.cause.is_about_timing(),
-            ..shown(Source::Pattern, hint.text, seen.clone())
+            ..shown(Source::Pattern, hint.text(), seen.clone())
         });
         [lock, violation, pattern].into_iter().flatten().collect()
     }
@@ -151,11 +145,6 @@ fn is_consequence(found: &Finding) -> bool {
         (found.rule, found.act),
         (Rule::ElectionSafety, Act::Elected) | (Rule::StateMachineSafety, Act::Apply)
     )
-}
-
-/// Returns `true` if this kind of violation can make servers disagree, whether or not it did so in this run.
-fn is_about_safety(found: &Finding) -> bool {
-    is_about_votes(found) || matches!(found.rule, Rule::Persistence | Rule::OwnTerm | Rule::Stored)
 }
 
 struct Failure<'a> {

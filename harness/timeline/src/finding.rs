@@ -27,16 +27,15 @@ pub struct Finding {
     pub term: u64,
     /// The log index that the violation concerns, if any.
     pub index: Option<u64>,
-    /// Advice on what to check in the solution. The report prints it after the word "check". Empty if the violation
-    /// might be just a consequence of another violation.
+    /// The part of the solution to check. `None` if the violation might be just a consequence of another violation.
     #[serde(skip)]
-    pub hint: &'static str,
+    pub(crate) cause: Option<Cause>,
 }
 
 /// Setters for optional details, and for overriding the defaults.
 impl Finding {
     pub(crate) fn cause(&mut self, cause: Cause) -> &mut Finding {
-        self.hint = cause.hint();
+        self.cause = Some(cause);
         self
     }
 

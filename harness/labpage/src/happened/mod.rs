@@ -5,8 +5,8 @@
 //! ```
 //!
 //! Each line quotes or counts something in the recording. Only the selection is heuristic, so a line can be irrelevant
-//! but never false. The selection never parses human-readable text, so the description of a failure, a fault or a step
-//! can be reworded freely.
+//! but never false. The selection does not parse the description of a failure, a fault or a step, with one exception:
+//! recordings store faults only as text, so [`Protocol::paused_task`] recognizes a paused task by its wording.
 //!
 //! - `subject` finds what the failure is about, and `group` finds the servers involved in it (the *holders*).
 //! - `events` selects client operations and entries from timeline tracks, `faults` selects faults, and `calls` selects

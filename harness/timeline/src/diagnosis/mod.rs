@@ -43,16 +43,21 @@ pub struct Hint {
     pub role: Role,
     /// The step that the server takes incorrectly, or fails to take.
     pub act: Act,
-    /// The rule that the student should check, as worded in the report.
-    pub text: &'static str,
     pub(crate) cause: Cause,
+}
+
+impl Hint {
+    /// Returns the rule that the student should check, as worded in the report.
+    pub fn text(self) -> &'static str {
+        self.cause.hint()
+    }
 }
 
 impl Cause {
     /// Creates a diagnosis with this cause. `role` is the role of the suspected server, and `act` is the step that the
     /// server gets wrong. `seen` describes the evidence.
     fn shown_by(self, role: Role, act: Act, seen: String) -> Diagnosis {
-        Diagnosis { seen, hint: Hint { role, act, text: self.hint(), cause: self } }
+        Diagnosis { seen, hint: Hint { role, act, cause: self } }
     }
 }
 

@@ -32,8 +32,8 @@ fn finding(run: &Run, at: Micros, server: usize, act: Act, text: String) -> Find
     // A client has no Raft state, so it gets the default role and term.
     let State { role, term, .. } = replay.servers.get(server).cloned().unwrap_or_default().memory;
     let rule = Rule::Clients;
-    let hint = Cause::usual(rule, act, role).map_or("", Cause::hint);
-    Finding { at, event, server, role, act, rule, text, term, index: None, hint }
+    let cause = Cause::usual(rule, act, role);
+    Finding { at, event, server, role, act, rule, text, term, index: None, cause }
 }
 
 /// Returns the calls that a client made during an operation.

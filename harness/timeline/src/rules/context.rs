@@ -124,8 +124,9 @@ impl<'a> Context<'a> {
     ) -> &mut Finding {
         let Moment { at, event, server: ServerId(server) } = then;
         let State { role, term, .. } = self.past.replay.servers[server].memory;
-        let hint = Cause::usual(rule, act, role).map_or("", Cause::hint);
-        let finding = Finding { at, event, server, role, act, rule, text, term, index: None, hint };
+        let cause = Cause::usual(rule, act, role);
+        let finding =
+            Finding { at, event, server, role, act, rule, text, term, index: None, cause };
         self.found.push_mut(finding)
     }
 }

@@ -108,6 +108,6 @@ pub(super) fn check_compaction(context: &mut Context, old: &State) {
     let is_known = got_one || context.past.is_understood;
     let found = context.report(Rule::Compaction, act, text).index(old_last);
     if !is_known {
-        found.hint = "";
+        found.cause = None;
     }
 }

@@ -612,7 +612,7 @@ impl InferredServer {
             // If the voter has restarted, it may have lost `held.entry` in the crash. The voter may then have compared
             // the two logs correctly, so omit the hint about that comparison.
             if self.incarnation > 1 {
-                finding.hint = "";
+                finding.cause = None;
             }
         }
         self.check_one_vote(context, term, message.other);

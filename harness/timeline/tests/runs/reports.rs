@@ -37,11 +37,11 @@ fn only_a_violation_outranks_the_hint_of_a_check() {
 }
 
 #[test]
-fn a_violation_that_cannot_be_the_cause_is_only_noted() {
+fn a_violation_that_cannot_be_the_cause_is_not_reported() {
     let run = run("unsaved; 9900 fails safety index:1");
-    let explanation = Explanation::of(&run, &findings(&run));
-    assert_eq!((explanation.cause(), &explanation.earlier), (None, &None));
-    assert!(explanation.unrelated.unwrap().text.contains("while a restart would lose its term"));
+    let violations = findings(&run);
+    assert!(violations.iter().any(|found| found.text.contains("a restart would lose its term")));
+    assert_eq!(Explanation::of(&run, &violations).findings(&run, ""), []);
 }
 
 #[test]

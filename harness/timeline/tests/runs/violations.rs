@@ -144,7 +144,7 @@ fn results(run: &Run) -> Vec<String> {
     let mut results: Vec<_> =
         findings.iter().map(|finding| format!("{:?}: {}", finding.act, finding.text)).collect();
     if let Some(Diagnosis { seen, hint }) = &diagnosis {
-        results.push(format!("{:?}: {seen} => {}", hint.act, hint.text));
+        results.push(format!("{:?}: {seen} => {}", hint.act, hint.text()));
     }
     let all = timeline::all_findings(run);
     let choice = labrecord::finding::choose(&all);
@@ -159,8 +159,9 @@ fn results(run: &Run) -> Vec<String> {
     let rules: Vec<_> =
         findings.iter().map(|finding| format!("{:?}/{:?}", finding.rule, finding.act)).collect();
     results.push(format!("only {}.", rules.join(" ")));
+    let has_cause = labrecord::finding::choose(&explanation.findings(run, "")).cause.is_some();
     let absent = [
-        ("nothing", findings.is_empty() && diagnosis.is_none() && explanation.cause().is_none()),
+        ("nothing", findings.is_empty() && diagnosis.is_none() && !has_cause),
         ("no diagnosis", diagnosis.is_none()),
         ("no earlier", explanation.earlier.is_none()),
     ];
