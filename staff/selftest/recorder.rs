@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::process::Output;
 
-use labrunner::Record;
+use labrun::Record;
 use labsystem::lab;
 use timeline::Run;
 use timeline::model::{EventKind, Fate, Role};
@@ -31,7 +31,7 @@ fn recorded(test: &str, variables: &[(&str, &str)]) -> (Output, Record, Option<R
     // The path is relative to the workspace.
     let page = record.artefacts.get("timeline").map(|path| root().join(path));
     let run =
-        page.map(|page| timeline::run_of_page(&std::fs::read_to_string(page).unwrap()).unwrap());
+        page.map(|page| timeline::run_of_file(&std::fs::read_to_string(page).unwrap()).unwrap());
     (output, record, run)
 }
 

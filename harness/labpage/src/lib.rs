@@ -2,14 +2,14 @@
 //! It works with any protocol.
 //!
 //! ```text
-//!   recorder ──▶ Run ──▶ page: one HTML file, opens from disk ──▶ run_of_file ──▶ Run
+//!   recorder ──▶ Run ──▶ page: one HTML file, opens from disk ──▶ Stored ──▶ Run
 //! ```
 //!
 //! - [`page`](page()) renders a [`labrecord::model::Run`]. [`page_with`] adds an analysis, or a
 //!   second run for comparison.
 //! - `happened` selects the events that are relevant to a failure, for both the report and the
 //!   page.
-//! - [`run_of_file`] loads a saved run.
+//! - [`Stored`] loads a saved run.
 //! - [`risk`] finds the points in a run at which its failure became likely.
 //! - Out of scope: recording runs, and protocol-specific rules. Raft's rules are in the `timeline`
 //!   crate.
@@ -30,7 +30,6 @@
 //! Add `PICTURES=folder` to save screenshots. Add `PAINT=9` to run the rendering benchmark nine
 //! times and skip the other tests.
 
-#[doc(hidden)]
 pub mod happened;
 mod page;
 pub mod risk;
@@ -38,8 +37,6 @@ mod sanity;
 mod steps;
 mod stored;
 
-#[doc(inline)]
-pub use labrecord::TOO_LONG;
 pub use page::{STYLE, page, page_with};
 pub use steps::{Step, quoted_steps};
-pub use stored::{Stored, run_of_file};
+pub use stored::Stored;

@@ -24,7 +24,6 @@ pub struct Step {
 }
 
 /// Returns the steps that a run's report quotes, in chronological order.
-#[doc(hidden)]
 pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let culprit = run.operations.iter().rfind(|op| op.mark == Some(Mark::Culprit));
     let step = |happened::Step { at, text, peer, call, .. }| {

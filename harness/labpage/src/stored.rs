@@ -20,18 +20,7 @@ const MAX_VALUES: usize = 40_000_000;
 /// The approximate memory needed per JSON value, in bytes. It covers the [`Run`] and everything derived from it.
 const MEMORY_PER_VALUE: usize = 80;
 
-/// Reads a run from the contents of a file, which is either a timeline page or a JSON export.
-///
-/// # Errors
-///
-/// If the file is neither, has an unknown version, exceeds a limit, or is inconsistent.
-#[inline] // so that only callers compile the deserializer, which lab tests do not need
-pub fn run_of_file(text: &str) -> Result<Run> {
-    Stored::open(text)?.run()
-}
-
 /// The JSON from a file, checked against the size limits but not yet parsed.
-#[doc(hidden)]
 pub struct Stored<'a> {
     json: Cow<'a, [u8]>,
     /// `true` if the JSON came from a timeline page, where the run is nested in the `run` field.
@@ -48,8 +37,12 @@ struct Version {
     version: Option<u64>,
 }
 
-#[expect(clippy::missing_errors_doc, reason = "they are those of `run_of_file`")]
 impl Stored<'_> {
+    /// Extracts the JSON from the contents of a file, which is either a timeline page or a JSON export.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a page has no run, or the JSON exceeds a limit.
     pub fn open(text: &str) -> Result<Stored<'_>> {
         let is_page = text.trim_start().starts_with('<');
         let json = if is_page { data_of_page(text)?.into() } else { Cow::from(text.as_bytes()) };
@@ -58,7 +51,12 @@ impl Stored<'_> {
         Ok(Stored { json, is_page })
     }
 
-    #[inline] // for the same reason as `run_of_file`
+    /// Deserializes the run, and checks it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the run is malformed, has an unknown version, or is inconsistent.
+    #[inline] // so that only callers compile the deserializer, which lab tests do not need
     pub fn run(&self) -> Result<Run> {
         let run = self.parse::<Run>();
         if !run.as_ref().is_ok_and(|run| (1..=Run::VERSION).contains(&run.version)) {
@@ -70,6 +68,10 @@ impl Stored<'_> {
     }
 
     /// Deserializes the run's JSON as a `T`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it is not a valid `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         let parsed = if self.is_page {
             serde_json::from_slice(&self.json).map(|page: Page<T>| page.run)
@@ -81,7 +83,7 @@ impl Stored<'_> {
         parsed.map_err(|error| if error.is_data() { shorten(error) } else { error })
     }
 
-    #[inline] // for the same reason as `run_of_file`
+    #[inline] // for the same reason as `run`
     fn check_version(&self) -> Result<()> {
         match self.parse::<Version>()?.version {
             None => Err(Error::custom("it has no version")),

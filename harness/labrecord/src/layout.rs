@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The maximum line length, in characters. Only a single word, such as a path, can exceed it.
-pub const WIDTH: usize = 120;
+pub(crate) const WIDTH: usize = 120;
 
 /// The column in which the text after a label begins.
 pub const LABELS: usize = 13;
@@ -18,7 +18,7 @@ pub fn set_width(columns: usize) {
     CHOSEN_WIDTH.store(columns.clamp(NARROWEST, WIDTH), Relaxed);
 }
 
-/// Returns the current line width: [`WIDTH`], or less if the terminal is narrow.
+/// Returns the current line width: 120 columns, or less if the terminal is narrow.
 pub fn width() -> usize {
     CHOSEN_WIDTH.load(Relaxed)
 }

@@ -55,7 +55,7 @@ pub use explained::{RenderOptions, Rendered};
 #[doc(hidden)]
 pub use former_titles::RENAMED;
 #[doc(hidden)]
-pub use layout::{LABELS, WIDTH, command_line, labelled_line, set_width, width, wrap};
+pub use layout::{LABELS, command_line, labelled_line, set_width, width, wrap};
 #[doc(hidden)]
 pub use order::{Answer, Order};
 #[doc(hidden)]

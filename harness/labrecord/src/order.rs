@@ -41,17 +41,3 @@ pub enum Answer {
     /// The result of a run.
     Record(Box<RunRecord>),
 }
-
-impl Answer {
-    /// Serializes this answer as one line, prefixed with `token` to authenticate it.
-    #[must_use]
-    pub fn to_line(&self, token: &str) -> String {
-        format!("{token} {}\n", serde_json::to_string(self).expect("plain data"))
-    }
-
-    /// Parses a line. Returns `None` if it does not start with `token`, or if the rest is not a valid answer.
-    #[must_use]
-    pub fn from_line(line: &str, token: &str) -> Option<Answer> {
-        serde_json::from_str(line.strip_prefix(token)?.strip_prefix(' ')?).ok()
-    }
-}

@@ -1,4 +1,4 @@
-//! Defines `RunRecord`, which extends the older [`Record`] with the additional fields that reports and the grader need.
+//! Defines `RunRecord`, which extends a [`Record`] with the additional fields that reports and the grader need.
 
 use std::io;
 use std::ops::{Deref, DerefMut};

@@ -156,7 +156,7 @@ impl Lab {
         Lab { test: self.test.searched(limits), ..self }
     }
 
-    /// Enables [hunts](crate::hunt) for this test. A hunt is a fuzzer that chooses the seeds and forces faults.
+    /// Enables [hunts](labrun::hunt) for this test. A hunt is a fuzzer that chooses the seeds and forces faults.
     pub const fn hunted(self) -> Lab {
         Lab { is_hunted: true, ..self }
     }

@@ -43,7 +43,7 @@ pub(crate) type Enabled = Result<(), Conjunct>;
 
 impl Conjunct {
     /// Returns the name of the action that this condition belongs to.
-    pub fn action(self) -> &'static str {
+    pub(crate) fn action(self) -> &'static str {
         match self {
             Self::NewerTerm | Self::HeardTerm => "UpdateTerm",
             Self::NextTerm => "Timeout",
@@ -70,7 +70,7 @@ impl Conjunct {
     }
 
     /// Returns the condition as a formula.
-    pub fn formula(self) -> &'static str {
+    pub(crate) fn formula(self) -> &'static str {
         match self {
             Self::NewerTerm => "m.mterm > currentTerm[i]",
             Self::HeardTerm => "currentTerm'[i] = m.mterm",

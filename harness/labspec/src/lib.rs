@@ -66,7 +66,6 @@ impl Refusal {
     ///
     /// One of the servers involved in the failure must have taken the step. If the failure concerns a log index, the
     /// step must affect a log. If it concerns only a term, the step must affect an election.
-    #[doc(hidden)]
     pub fn concerns(&self, subject: &Subject) -> bool {
         use Conjunct::{
             Elected, HeardTerm, IsCandidate, KeepsLog, KeepsTerm, KeepsVote, NewerTerm, NextTerm,

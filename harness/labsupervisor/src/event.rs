@@ -37,7 +37,7 @@ impl Job {
 pub(crate) struct Request {
     #[serde(flatten)]
     pub(crate) job: Job,
-    /// `None` if the supervisor cannot replace the worker, as in earlier releases.
+    /// `None` if the supervisor cannot replace the worker, as an older installed `grade` cannot.
     pub(crate) handover: Option<Handover>,
 }
 

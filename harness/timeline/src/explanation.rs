@@ -88,7 +88,6 @@ impl Explanation {
 
     /// Converts this explanation into findings for the report. `group` names the group of `run` that it is about, and
     /// is empty if there is only one.
-    #[doc(hidden)]
     pub fn findings(&self, run: &Run, group: &str) -> Vec<Reported> {
         // Only the tester's checks know the rules of Raft's extensions, and what was found here may be just a result
         // of breaking one of those.
@@ -120,7 +119,6 @@ impl Explanation {
 }
 
 /// Returns what every analysis finds about the failure of a single Raft cluster, for `choose` to rank.
-#[doc(hidden)]
 pub fn all_findings(run: &Run) -> Vec<Reported> {
     let violations = if is_partial(run) { Vec::new() } else { findings(run) };
     let mut all = happened::findings(run);

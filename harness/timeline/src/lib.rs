@@ -59,14 +59,9 @@ pub use diagnosis::Diagnosis;
 pub use explanation::{Explanation, all_findings};
 pub use labpage::STYLE;
 pub use labrecord::model;
-#[doc(inline)]
 pub use labrecord::raft::{hints, titles};
-#[doc(hidden)]
 pub use messages::readings;
 pub use model::Run;
 pub use page::{page, page_beside};
-#[doc(hidden)]
 pub use quotes::Raft;
-#[doc(hidden)]
-pub use stored::{ClockJump, StoppedTask};
-pub use stored::{run_of_file, run_of_page};
+pub use stored::{ClockJump, StoppedTask, run_of_file};

@@ -184,7 +184,6 @@ fn add_learned_outcomes(run: &Run, exchanges: &mut [Exchange], method: Method) {
 }
 
 /// Returns the parsed request and reply of each call between servers, keyed by the call's index in the run.
-#[doc(hidden)]
 pub fn readings(run: &Run) -> BTreeMap<usize, [Rc<Fields>; 2]> {
     let calls = exchanges(run, Micros::MAX).into_iter();
     calls.map(|exchange| (exchange.call, [exchange.request, exchange.reply])).collect()

@@ -20,15 +20,13 @@ pub struct State {
     pub log: Vec<u64>,
     /// The server's commit index.
     pub commit: u64,
-    /// The index of the last entry that the server has applied.
-    pub applied: u64,
     /// The id, next index and match index of each follower, if the server is a leader.
     pub followers: Vec<(usize, u64, u64)>,
 }
 
 impl State {
     /// Updates the state with a recorded change.
-    pub fn apply(&mut self, change: &Change) {
+    pub(crate) fn apply(&mut self, change: &Change) {
         self.term = change.term.unwrap_or(self.term);
         self.role = change.role.unwrap_or(self.role);
         if let Some(vote) = change.vote {
@@ -44,7 +42,6 @@ impl State {
             self.log.extend(terms);
         }
         self.commit = change.commit.unwrap_or(self.commit);
-        self.applied = change.applied.unwrap_or(self.applied);
         if let Some(followers) = &change.followers {
             self.followers.clone_from(followers);
         }

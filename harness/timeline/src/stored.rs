@@ -30,16 +30,6 @@ pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
     Ok(run)
 }
 
-/// Reads the run that is embedded in a timeline page.
-///
-/// # Errors
-///
-/// Fails in the same cases as [`run_of_file`].
-#[inline] // for the same reason as `run_of_file`
-pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
-    run_of_file(page)
-}
-
 /// Detects whether a report uses the first release's field names or the later ones.
 #[derive(Deserialize)]
 struct Wording {
@@ -139,7 +129,7 @@ pub struct StoppedTask {
 impl StoppedTask {
     const PREFIX: &str = "stop a task of ";
 
-    #[doc(hidden)]
+    /// Parses the text of a fault. Returns `None` for any other kind of fault.
     pub fn parse(fault: &str) -> Option<StoppedTask> {
         let (name, place) = fault.strip_prefix(Self::PREFIX)?.split_once(", ")?;
         Some(StoppedTask { server: ServerId(server(name, usize::MAX)?), place: place.to_owned() })

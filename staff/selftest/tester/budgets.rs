@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use labrt::node::Node;
 use labrt::{thread, time};
-use labrunner::artefact_folder;
+use labrun::artefact_folder;
 use labsystem::lab;
 
 use super::ms;
@@ -34,7 +34,7 @@ fn endless_steps_are_ended_and_only_the_last_are_drawn() {
 
     let name = "tester.budgets.endless_steps_are_ended_and_only_the_last_are_drawn-0x1.html";
     let page = fs::read_to_string(artefact_folder().join(name)).unwrap();
-    let run = timeline::run_of_page(&page).unwrap();
+    let run = timeline::run_of_file(&page).unwrap();
     assert!(run.gaps.iter().any(|gap| gap.starts_with("This run is long")), "{:?}", run.gaps);
     assert!(run.calls.iter().all(|call| call.request.sent > run.end / 2));
 }

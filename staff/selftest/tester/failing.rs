@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use labrunner::unwritten::todos;
+use labrun::unwritten::todos;
 use labsystem::lab;
 use labtester::Failure;
 use rand::RngExt as _;

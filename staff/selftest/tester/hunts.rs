@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use labrpc::Conditions;
 use labrt::sim::{self, Config, Outcome};
-use labrunner::search::Limits;
+use labrun::search::Limits;
 use labstress::search::hunt;
 use labsystem::{SYSTEM, lab};
 use labtester::choices::{Choices, Subset};
@@ -33,7 +33,7 @@ fn hunts_and_searches_are_brief_and_silent_unless_requested() {
         tests.args(request).env("LAB_RECORDS", &file);
         let text = screen(tests);
         let runs = |line| {
-            let record: labrunner::Record = serde_json::from_str(line).unwrap();
+            let record: labrun::Record = serde_json::from_str(line).unwrap();
             record.warnings.iter().find_map(|note| note.split_once(" runs, ")?.0.parse().ok())
         };
         let records = std::fs::read_to_string(file).unwrap();

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use labrunner::log::{Columns, old_style, paint};
+use labrun::log::{Columns, old_style, paint};
 use labsystem::lab;
 use raftapi::ServerId;
 

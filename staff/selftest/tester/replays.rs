@@ -3,7 +3,7 @@
 use std::process::Output;
 use std::time::Duration;
 
-use labrunner::Replay;
+use labrun::Replay;
 use labsystem::lab;
 use labtester::Cluster;
 use raftapi::ServerId;

@@ -1,6 +1,6 @@
 //! Tests of the output: reports of failures, lines for passes, records.
 
-use labrunner::{Passes, Record, Seed};
+use labrun::{Passes, Record, Seed};
 use labtester::{Failure, Verdict};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use labrt::sim::{Backend, Engine};
-use labrunner::{Seed, Seeds, Settings, Topics};
+use labrun::{Seed, Seeds, Settings, Topics};
 
 use crate::child::{GRADED, run};
 

@@ -33,7 +33,7 @@ pub(crate) fn play(scenario: &Scenario, seed: u64) -> Result<Option<(Run, String
     let mut files = fs::read_dir(&pages).map_err(about(&pages))?.flatten();
     let path = files.next().ok_or_else(|| format!("{} is empty", pages.display()))?.path();
     let page = fs::read_to_string(&path).map_err(about(&path))?;
-    let run = timeline::run_of_page(&page).map_err(about(&path))?;
+    let run = timeline::run_of_file(&page).map_err(about(&path))?;
     Ok(Some((run, page)))
 }
 

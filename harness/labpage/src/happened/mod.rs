@@ -56,7 +56,6 @@ pub const PARTIAL: &str = "This run is long, so only its faults and its end were
     LAB_TRACE=always records all of it.";
 
 /// The note in a recording's `gaps` list that says that the recording stopped before the run did.
-#[doc(hidden)]
 pub const CUT_SHORT: &str = "A loop never waits, so only its first events were recorded.";
 
 /// The log topic for events that report the exit of a background task.

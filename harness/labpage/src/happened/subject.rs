@@ -35,7 +35,7 @@ pub struct Subject<'a> {
     /// The clients that made the `operations`, and any others that the failed check named.
     pub(super) clients: Vec<&'a str>,
     /// The timeline tracks that the failed check named.
-    pub tracks: Vec<&'a Track>,
+    pub(super) tracks: Vec<&'a Track>,
     /// The names of all the clients, tracks and groups that the failed check mentioned.
     pub(super) names: Vec<&'a str>,
 }

@@ -15,8 +15,6 @@ pub const SLOW_UNDER_LOAD: &str = "agreement is slow under load";
 pub const TOO_LONG: &str = crate::report::TOO_LONG;
 /// A server skipped an index, or applied one twice.
 pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
-/// A client operation missed its deadline.
-pub const SLOW_OPERATION: &str = crate::report::SLOW_OPERATION;
 /// No server was elected in time.
 pub const NO_LEADER: &str = "no leader";
 /// Only one server's log was up to date enough to win an election, but that server was not elected in time.
@@ -29,8 +27,6 @@ pub const NO_AGREEMENT: &str = "no agreement";
 pub const NOT_APPLIED: &str = "an accepted command was not applied";
 /// Heartbeats alone do not bring a follower's log up to date.
 pub const FOLLOWER_BEHIND: &str = "a follower does not catch up without a new command";
-/// A client operation never returned.
-pub const ENDLESS_OPERATION: &str = crate::report::ENDLESS_OPERATION;
 /// A client completed too few operations.
 pub const LITTLE_PROGRESS: &str = "a client makes little progress";
 /// A server restarted in an older term.

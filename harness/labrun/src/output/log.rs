@@ -37,7 +37,7 @@ use crate::output::artefacts;
 use crate::settings::{LogSettings, Settings};
 
 /// A guard held by the run that is being logged. Only one run can log at a time.
-pub struct Turn {
+pub(crate) struct Turn {
     _forwarding: Option<Forwarding>,
     _guard: MutexGuard<'static, ()>,
 }
@@ -73,7 +73,7 @@ struct Log {
 /// Waits until this run may log, installing the subscriber on first use.
 ///
 /// `heading` identifies the run in the log. Returns an error if the log file cannot be opened.
-pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Turn> {
+pub(crate) fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Turn> {
     let guard = STATE.turn.lock();
     if STATE.chosen.get().is_none() {
         let file = log.file.as_ref().map(|path| create(&artefacts::place(path))).transpose()?;

@@ -14,14 +14,14 @@ pub struct Variable {
     /// The variable's name, including the `LAB_` prefix.
     pub name: &'static str,
     /// The values that the variable accepts.
-    pub takes: Takes,
+    pub(crate) takes: Takes,
     /// `true` if the variable can affect a run or its verdict, so the `rerun` command must include it.
-    pub is_repeated: bool,
+    pub(crate) is_repeated: bool,
 }
 
 /// The values that a variable accepts.
 #[derive(Debug, Clone, Copy)]
-pub enum Takes {
+pub(crate) enum Takes {
     /// A keyword from the given list.
     Word(&'static [&'static str]),
     /// Free-form text. The string describes what is expected, for error messages.

@@ -6,10 +6,10 @@
 
 use labrt::sim;
 use labrt::time::{self, Duration};
-use labrunner::ClockJump;
 use labtester::choices::Verb;
 use labtester::{Cluster, fault, topic};
 use raftapi::ServerId;
+use timeline::ClockJump;
 
 /// The furthest that a clock is advanced to make a server time out. This is longer than the election timeout of any
 /// solution that passes 3A.

@@ -10,7 +10,7 @@
 use std::env;
 use std::path::Path;
 
-use labrunner::{About, Record, Report, Seed, answer_supervisor};
+use labrun::{About, Record, Report, Seed, answer_supervisor};
 use labtester::report::{Failure, Verdict};
 
 use super::RealTest;

@@ -16,8 +16,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use std::{env, io, panic};
 
-use labrunner::log::print;
-use labrunner::{Lab, Seed, Settings};
+use labrun::log::print;
+use labrun::{Seed, Settings};
+use labrunner::Lab;
 use labsupervisor::pinned::Pinned;
 use labsupervisor::worker::{filters, ignore_suspensions, skip};
 use serde_json::Value;
@@ -135,7 +136,7 @@ impl RealTest {
     }
 
     fn folder(self) -> PathBuf {
-        labrunner::artefact_folder().join(format!("real.{}", self.name))
+        labrun::artefact_folder().join(format!("real.{}", self.name))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The scenarios for hunts: a light workload in which every fault is a forced choice.
 //!
-//! See [`labrunner::hunt`] for how the choices are made.
+//! See [`labrun::hunt`] for how the choices are made.
 
 use labrpc::{Conditions, DelayRange};
 use labrt::channel::{self, Receiver};

@@ -2,7 +2,7 @@
 
 use timeline::model::Group;
 use timeline::why::Postmortem;
-use timeline::{Run, page, page_beside, run_of_file, run_of_page};
+use timeline::{Run, page, page_beside, run_of_file};
 
 use crate::violations::run;
 
@@ -35,8 +35,8 @@ fn a_page_holds_its_run() {
     assert!(page.starts_with("<!doctype html>"));
     assert!(!page.contains("{{data}}") && !page.contains("{{script}}"), "a placeholder is left");
     assert_eq!(page.matches("</script>").count(), 2);
-    assert_eq!(run_of_page(&page).unwrap(), run);
-    assert!(run_of_page("<html>").is_err());
+    assert_eq!(run_of_file(&page).unwrap(), run);
+    assert!(run_of_file("<html>").is_err());
     assert!(page_beside(&run, &run).len() > page.len());
 }
 
@@ -49,7 +49,7 @@ fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
     assert_eq!((run.tracks.len(), group.tracks.len(), group.extensions.len()), (1, 1, 4));
     let json: serde_json::Value = serde_json::from_str(stored).unwrap();
     assert_eq!(serde_json::to_value(&run).unwrap(), json);
-    assert_eq!(run_of_page(&page(&run, &Postmortem::of(&run))).unwrap(), run);
+    assert_eq!(run_of_file(&page(&run, &Postmortem::of(&run))).unwrap(), run);
 
     let later = run_of_file(&stored.replace("\"version\":2", "\"version\":3")).unwrap_err();
     assert_eq!(later.to_string(), "it has version 3, but this program reads 1 to 2");

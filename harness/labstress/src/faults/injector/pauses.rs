@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use labrt::sim::PausePoint;
 use labrt::time::Duration;
-use labrunner::StoppedTask;
 use labtester::choices::{Choices, Verb};
 use labtester::{Cluster, fault, topic};
 use labworld::Measures;
 use raftapi::ServerId;
+use timeline::StoppedTask;
 
 /// The longest pause, as stated in the book.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(2);
