@@ -307,6 +307,7 @@ impl Search<'_> {
             seed: self.seed,
             fails: self.failure.title.clone(),
             kept: self.options.kept.clone(),
+            stall_points: None,
         }
         .stalling_at(self.case.stall_points(&self.options));
         let replay =

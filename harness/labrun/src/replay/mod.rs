@@ -51,10 +51,6 @@ use crate::settings::Settings;
 /// limit keeps the warnings short.
 const MAX_LINE: usize = 1000;
 
-/// These mark a [`Replay`] of version 5 or 6, as one of its faults. No run has such a step.
-const VERSION_5: Step = Step { verb: Verb::Stall, n: 0 };
-const VERSION_6: Step = Step { verb: Verb::Pause, n: 0 };
-
 /// The contents of a replay file: everything needed to reproduce a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replay {
@@ -66,6 +62,8 @@ pub struct Replay {
     pub fails: String,
     /// The faults, commands and messages to keep, and the choices to force.
     pub kept: Subset,
+    /// The points at which a task can stall, which the file's version decides. `None` if the run has no stalls.
+    pub(crate) stall_points: Option<StallPoints>,
 }
 
 impl FromStr for Replay {
@@ -80,7 +78,7 @@ impl FromStr for Replay {
             forced: Forced::new(),
         };
         let (test, fails) = (String::new(), String::new());
-        let mut replay = Replay { test, seed: Seed(0), fails, kept: nothing };
+        let mut replay = Replay { test, seed: Seed(0), fails, kept: nothing, stall_points: None };
         let mut values = BTreeMap::new();
         for Line { number, text, key, value, .. } in lines(text) {
             if text.len() > MAX_LINE {
@@ -213,36 +211,19 @@ impl Replay {
     /// The maximum size of a replay file, in MiB. Most are a few KiB.
     pub(crate) const MAX_MIB: usize = 16;
 
-    /// Returns the options that replay this file, whose contents are `text`.
-    pub(crate) fn options(&self, text: &str, settings: &Settings) -> RunOptions {
-        let versions = lines(text).filter(|line| line.key == "version");
-        let stall_points = versions
-            .filter_map(|line| match &*line.value {
-                "4" => Some(StallPoints::Preemptions),
-                "5" => Some(StallPoints::Everywhere),
-                "6" => Some(StallPoints::BothSides),
-                _ => None,
-            })
-            .max();
+    /// Returns the options that replay this file.
+    pub(crate) fn options(&self, settings: &Settings) -> RunOptions {
         RunOptions {
             kept: self.kept.clone(),
-            may_stall: stall_points.is_some(),
-            stall_points,
+            may_stall: self.stall_points.is_some(),
+            stall_points: self.stall_points,
             ..RunOptions::usual(settings)
         }
     }
 
-    /// Returns this replay with the version that has these stall points, if it lists a stall.
-    pub(crate) fn stalling_at(mut self, points: StallPoints) -> Replay {
-        let version = match points {
-            StallPoints::Preemptions => None,
-            StallPoints::Everywhere => Some(VERSION_5),
-            StallPoints::BothSides => Some(VERSION_6),
-        };
-        if self.lists(Verb::Preempt) {
-            self.kept.faults.get_or_insert_default().extend(version);
-        }
-        self
+    /// Returns this replay with these stall points, if it lists a stall.
+    pub(crate) fn stalling_at(self, points: StallPoints) -> Replay {
+        Replay { stall_points: self.lists(Verb::Preempt).then_some(points), ..self }
     }
 
     fn lists(&self, verb: Verb) -> bool {
@@ -251,15 +232,22 @@ impl Replay {
 
     /// Applies one line of the file. Returns `None` if it is invalid.
     fn set(&mut self, key: &str, value: &str) -> Option<()> {
-        let Replay { test, seed, fails, kept } = self;
+        let Replay { test, seed, fails, kept, stall_points } = self;
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
             "version" if value == "1" => {
-                add(&mut kept.faults, value, Some(Step::ALL_SCENARIO_FAULTS))?
+                add(&mut kept.faults, value, Some(Step::ALL_SCENARIO_FAULTS))?;
             }
-            "version" if value == "5" => add(&mut kept.faults, value, Some(VERSION_5))?,
-            "version" if value == "6" => add(&mut kept.faults, value, Some(VERSION_6))?,
-            "version" if ["2", "3", "4"].contains(&value) => {}
+            "version" if value == "2" || value == "3" => {}
+            "version" => {
+                let points = match value {
+                    "4" => StallPoints::Preemptions,
+                    "5" => StallPoints::Everywhere,
+                    "6" => StallPoints::BothSides,
+                    _ => return None,
+                };
+                *stall_points = Some(points).max(*stall_points);
+            }
             "test" => former_names::current_test_name(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
             "fails" => value.clone_into(fails),
@@ -338,23 +326,18 @@ fn choice_notes(points: &[Point]) -> Vec<(String, String)> {
 /// Writes the file without comments.
 impl Display for Replay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Replay { test, seed, fails, kept } = self;
+        let Replay { test, seed, fails, kept, stall_points } = self;
         let mut faults = kept.faults.clone();
         let has_all_scenario_faults =
             faults.as_mut().is_none_or(|faults| faults.remove(&Step::ALL_SCENARIO_FAULTS));
-        let mut take = |mark| faults.as_mut().is_some_and(|faults| faults.remove(&mark));
-        let version = if take(VERSION_5) {
-            5
-        } else if take(VERSION_6) {
-            6
-        } else if self.lists(Verb::Preempt) {
-            4
-        } else if has_all_scenario_faults {
-            1
-        } else if self.lists(Verb::ShortWait) || self.lists(Verb::TornSize) {
-            3
-        } else {
-            2
+        let needs_version_3 = self.lists(Verb::ShortWait) || self.lists(Verb::TornSize);
+        let version = match stall_points {
+            Some(StallPoints::BothSides) => 6,
+            Some(StallPoints::Everywhere) => 5,
+            Some(StallPoints::Preemptions) => 4,
+            None if has_all_scenario_faults => 1,
+            None if needs_version_3 => 3,
+            None => 2,
         };
         write!(f, "version {version}\ntest    {test}\nseed    {seed}\nfails   {fails}\n")?;
         list(f, "fault", faults.as_ref())?;

@@ -297,6 +297,7 @@ impl TestCase {
                 seed,
                 fails: failure.title.clone(),
                 kept: options.kept.clone(),
+                stall_points: None,
             };
             let text = replay.with_points(&run.happened.points);
             replay_variable(&artefacts::replay(&self.name, seed, &text))
@@ -316,8 +317,8 @@ impl TestCase {
         let mut options = RunOptions::usual(settings);
         let mut seed = settings.seeds_of(&self.name).next().expect("a test has a seed");
         if let Some(file) = &settings.replay {
-            let (replay, text) = self.read_replay(file);
-            (seed, options) = (replay.seed, replay.options(&text, settings));
+            let (replay, _) = self.read_replay(file);
+            (seed, options) = (replay.seed, replay.options(settings));
         }
         let run = self.debug(stop, seed, &options).unwrap_or_else(|error| give_up(&error));
         if let Some(failure) = run.failure {
@@ -347,7 +348,7 @@ impl TestCase {
         let which = replay_variable(&file.to_string_lossy());
         let (replay, text) = self.read_replay(file);
         reporter.tell(self.announcement(replay.seed, &which, &Values::from_env()));
-        let options = replay.options(&text, settings);
+        let options = replay.options(settings);
         let mut run = self.run_alone(replay.seed, &RunOptions { record: true, ..options.clone() });
         let remarks = replay.review(&text, &mut run);
         run.measures.notes.lock().extend(remarks.clone());
