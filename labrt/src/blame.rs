@@ -13,12 +13,13 @@ use std::time::Duration;
 
 use crate::dying;
 use crate::guard::Section;
-pub use crate::hook::{Panic, set_panic_hook};
+pub use crate::hook::Panic;
 use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::node::LiveTask;
 use crate::place::file_line;
-pub use crate::stack::{call_stack, frames_of_lab_code};
+pub use crate::stack::call_stack;
+use crate::stack::frames_of_lab_code;
 
 /// Makes the current run store its fatal panic in `slot`. A run's [`Failure`](crate::sim::Failure) has only part of it.
 #[track_caller]

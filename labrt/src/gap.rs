@@ -104,18 +104,11 @@ pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static)
 #[track_caller]
 pub fn at_gaps_and_wakeups(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
     crate::harness_only!("sim::at_gaps_and_wakeups");
-    at_openings(folder, move |opening| hook(opening.gap));
+    at_pause_points(folder, only_openings(move |opening| hook(opening.gap)));
 }
 
-/// Like [`at_gaps_and_wakeups`], but tells `hook` whether it is called for a gap or a wake-up.
-#[doc(hidden)]
-#[track_caller]
-pub fn at_openings(folder: &'static str, hook: impl Fn(Opening) + Send + Sync + 'static) {
-    crate::harness_only!("sim::at_openings");
-    at_pause_points(folder, only_openings(hook));
-}
-
-/// Like [`at_openings`], but also calls `hook` at the start of each task that was spawned in `folder`.
+/// Like [`at_gaps_and_wakeups`], but tells `hook` whether it is called for a gap or a wake-up, and also calls it at the
+/// start of each task that was spawned in `folder`.
 #[doc(hidden)]
 #[track_caller]
 pub fn at_pause_points(folder: &'static str, hook: impl Fn(PausePoint) + Send + Sync + 'static) {
@@ -288,9 +281,8 @@ mod tests {
     fn a_gap_at_one_location_is_not_a_wakeup() {
         let run = sim::run(Config::default(), || {
             let seconds = |opening: Opening| if opening.is_wakeup { 10 } else { 1 };
-            at_openings("labrt/src/gap.rs", move |opening| {
-                sleep(Duration::from_secs(seconds(opening)));
-            });
+            let pause = move |opening| sleep(Duration::from_secs(seconds(opening)));
+            at_pause_points("labrt/src/gap.rs", only_openings(pause));
             let lock = Mutex::new(());
             (0..3).for_each(|_| drop(lock.lock()));
             sim::elapsed().as_secs()

@@ -73,9 +73,7 @@ pub(crate) fn install() {
 }
 
 /// Sets labrt's panic hook, which falls back to the previous hook outside a run.
-#[track_caller]
-pub fn set_panic_hook() {
-    crate::harness_only!("blame::set_panic_hook");
+fn set_panic_hook() {
     let previous = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         let panic = blame::describe(info);

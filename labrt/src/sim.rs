@@ -16,8 +16,8 @@ use crate::foreign::Registered;
 #[doc(hidden)]
 pub use crate::foreign::tracing_strays;
 pub use crate::gap::{
-    Gap, Opening, PausePoint, at_every_pause_point, at_gaps, at_gaps_and_wakeups, at_openings,
-    at_pause_points, before_shared_access, remove_pause_hook,
+    Gap, Opening, PausePoint, at_every_pause_point, at_gaps, at_gaps_and_wakeups, at_pause_points,
+    before_shared_access, remove_pause_hook,
 };
 #[doc(hidden)]
 pub use crate::hash_keys::can_seed_std_hashers;

@@ -18,7 +18,7 @@ const MAX_CALLERS: usize = 40;
 ///
 /// A location is `file:line`, or just `file` if the line was optimized out. Frames in system libraries, std, labrt,
 /// labrpc, labheap and registry crates are skipped.
-pub fn frames_of_lab_code(backtrace: &Backtrace) -> Vec<(String, String)> {
+pub(crate) fn frames_of_lab_code(backtrace: &Backtrace) -> Vec<(String, String)> {
     const RUNTIME: [&str; 4] = ["/rustc/", "/rustlib/src/", "/labheap/src/", "/registry/src/"];
     let here = env::current_dir().unwrap_or_default();
     // If the workspace was copied or moved, crates that cargo has not rebuilt still refer to the old folder.

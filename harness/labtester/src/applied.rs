@@ -551,7 +551,7 @@ impl Applied {
     }
 
     /// Returns the highest index that `start` has returned, which is an upper bound on the length of any log.
-    pub fn longest_log(&self) -> LogIndex {
+    pub(crate) fn longest_log(&self) -> LogIndex {
         self.promises.keys().map(|id| id.index).max().unwrap_or_default()
     }
 
@@ -616,7 +616,7 @@ impl Applied {
     }
 
     /// Returns how many snapshots this server's Raft has passed to its service.
-    pub fn installs(&self, server: ServerId) -> u64 {
+    pub(crate) fn installs(&self, server: ServerId) -> u64 {
         self.servers[server.0].installed
     }
 

@@ -41,8 +41,7 @@ pub struct History {
     #[doc(hidden)]
     pub elections: Elections,
     /// The views that servers have returned.
-    #[doc(hidden)]
-    pub views: Views,
+    pub(crate) views: Views,
 }
 
 impl Checker {
@@ -57,7 +56,7 @@ impl Checker {
 #[doc(hidden)]
 impl Checker {
     /// Creates a checker with an empty history, for a cluster of the given size.
-    pub fn new(servers: usize) -> Checker {
+    pub(crate) fn new(servers: usize) -> Checker {
         let history = History {
             applied: Applied::new(servers),
             elections: Elections::new(servers),
@@ -82,7 +81,7 @@ impl Checker {
     }
 
     /// Fails the run because a server has violated an invariant that holds in every scenario.
-    pub fn violated(&self, mut failure: Failure) -> ! {
+    pub(crate) fn violated(&self, mut failure: Failure) -> ! {
         if let Some(explain) = self.explain.get() {
             failure = explain(failure);
         }
@@ -101,14 +100,17 @@ impl Checker {
     }
 
     /// Like `tell`, but also wakes the tasks that are waiting for the history to change.
-    pub fn tell_all(&self, news: impl FnOnce(&mut History, Duration) -> Result<(), Failure>) {
+    pub(crate) fn tell_all(
+        &self,
+        news: impl FnOnce(&mut History, Duration) -> Result<(), Failure>,
+    ) {
         self.tell(news);
         self.changed.notify_all();
     }
 
     /// Records a server's term, and whether it is leader. Returns `true` the first time that a leader is seen in this
     /// term.
-    pub fn saw(&self, server: ServerId, incarnation: u32, state: (Term, bool)) -> bool {
+    pub(crate) fn saw(&self, server: ServerId, incarnation: u32, state: (Term, bool)) -> bool {
         self.tell(|history, now| history.elections.saw(server, incarnation, state, now))
     }
 

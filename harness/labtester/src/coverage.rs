@@ -199,7 +199,7 @@ impl Coverage {
     }
 
     /// Returns all counts by name, including zeros, for the run's record.
-    pub fn by_name(&self) -> impl Iterator<Item = (String, u64)> {
+    pub(crate) fn by_name(&self) -> impl Iterator<Item = (String, u64)> {
         let counts = Situation::ALL.iter().zip(*self.0.lock());
         counts.filter_map(|(what, count)| Some((what.name().to_owned(), count?)))
     }

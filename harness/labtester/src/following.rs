@@ -12,7 +12,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use labrecord::raft::hints;
 use labrt::time::Duration;
-pub use raftapi::harness::elections::SHORTEST_TIMEOUT;
+use raftapi::harness::elections::SHORTEST_TIMEOUT;
 use raftapi::{ServerId, Term};
 
 use crate::report::Failure;
@@ -31,7 +31,7 @@ const REMEMBERED: usize = 1024;
 
 /// Tracks which servers have made calls as leader, and which leader each server last replied to.
 #[derive(Debug, Clone)]
-pub struct Following {
+pub(crate) struct Following {
     servers: Vec<Server>,
     /// The call number of the latest vote request that repeated an earlier one.
     last_repeat: Option<u64>,
@@ -71,7 +71,7 @@ struct Answer {
 
 impl Following {
     /// Creates an empty tracker for a cluster with the given number of servers.
-    pub fn new(servers: usize) -> Following {
+    pub(crate) fn new(servers: usize) -> Following {
         Following { servers: vec![Server::default(); servers], last_repeat: None }
     }
 
@@ -83,7 +83,7 @@ impl Following {
 
     /// Records that `server` sends AppendEntries. The `state` callback returns a server's term and whether it is
     /// leader, or `None` if the server cannot be observed.
-    pub fn on_append_sent(
+    pub(crate) fn on_append_sent(
         &mut self,
         server: ServerId,
         call: u64,
@@ -104,12 +104,12 @@ impl Following {
 
     /// Records that `server` is handling a request from another server. Call this both when the request arrives and
     /// when its handler returns.
-    pub fn on_request_handled(&mut self, server: ServerId, now: Duration) {
+    pub(crate) fn on_request_handled(&mut self, server: ServerId, now: Duration) {
         self.servers[server.0].last_request_at = Some(now);
     }
 
     /// Records that `server` replies to an AppendEntries request from `leader`. `call` is the request's call number.
-    pub fn on_append_answered(
+    pub(crate) fn on_append_answered(
         &mut self,
         server: ServerId,
         leader: ServerId,
@@ -159,7 +159,7 @@ impl Following {
     /// Records that `server` requests votes. `term` is the server's current term, or `None` if it cannot be observed.
     ///
     /// Returns a failure if the server has just replied to the leader of `term` or of the term before it.
-    pub fn on_vote_requested(
+    pub(crate) fn on_vote_requested(
         &mut self,
         server: ServerId,
         term: Option<Term>,

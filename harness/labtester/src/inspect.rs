@@ -13,11 +13,12 @@ use labrt::node::Node;
 use labrt::sim;
 use labrt::time::Duration;
 use parking_lot::Mutex;
+use raftapi::harness::elections::SHORTEST_TIMEOUT;
 use raftapi::{RaftView, RoleView, ServerId, Term};
 
 use crate::checker::History;
 use crate::cluster::Cluster;
-use crate::following::{Following, SHORTEST_TIMEOUT};
+use crate::following::Following;
 use crate::nemesis::server;
 use crate::purpose::Purpose;
 use crate::report::Failure;

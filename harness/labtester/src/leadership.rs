@@ -12,13 +12,13 @@ use labrt::sim;
 use labrt::time::Duration;
 use labworld::task::poll;
 use parking_lot::Mutex;
+use raftapi::harness::elections::SHORTEST_TIMEOUT;
 use raftapi::harness::elections::campaigns_too_soon;
 use raftapi::{ServerId, Term};
 
 use crate::Resource;
 use crate::cluster::Cluster;
 use crate::expect::ELECTION_TIMEOUT;
-use crate::following::SHORTEST_TIMEOUT;
 use crate::nemesis;
 use crate::purpose::Purpose;
 use crate::report::Failure;

@@ -79,8 +79,7 @@ pub mod disk;
 pub mod effort;
 pub mod elections;
 pub mod expect;
-#[doc(hidden)]
-pub mod following;
+mod following;
 #[doc(hidden)]
 pub mod inspect;
 pub mod kv;
@@ -101,8 +100,7 @@ mod stall;
 pub mod text;
 #[doc(hidden)]
 pub mod views;
-#[doc(hidden)]
-pub mod votes;
+mod votes;
 mod watch;
 
 /// Crashes servers right after a reply or a save, to expose persistence bugs (Raft Figure 2, "Persistent state").
@@ -117,18 +115,14 @@ pub use applied::Applied;
 pub use checker::{Checker, History};
 pub use cluster::Cluster;
 #[doc(hidden)]
-pub use coverage::Coverage;
-#[doc(hidden)]
 pub use elections::Elections;
-#[doc(hidden)]
-pub use following::Following;
 pub use kv::KvCluster;
 pub use labrecord::Quorum;
 pub use labrecord::model::{Extension, Resource};
 #[doc(inline)]
 pub use labrecord::raft::titles;
 #[doc(hidden)]
-pub use labworld::{Gaps, LONG_OUTAGE, fault, forced, report, topic};
+pub use labworld::{Gaps, fault, forced, report, topic};
 pub use labworld::{choices, task};
 pub use purpose::Purpose;
 #[doc(hidden)]
@@ -140,5 +134,3 @@ pub use report::{Attachment, Failure, Report, Verdict};
 pub use service::takes_snapshot_at;
 #[doc(hidden)]
 pub use views::Views;
-#[doc(hidden)]
-pub use votes::Votes;

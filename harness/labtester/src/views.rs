@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use labrt::sim::{self, ObserveError};
 use labrt::time::Duration;
-pub use labworld::view::{USED, ViewUse};
+use labworld::view::{USED, ViewUse};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 
 use crate::applied::Applied;
@@ -106,15 +106,15 @@ struct Shown {
 
 /// A view of a server, and when it was seen.
 #[derive(Debug, Clone)]
-pub struct Seen {
+pub(crate) struct Seen {
     /// The server that was observed.
-    pub server: ServerId,
+    pub(crate) server: ServerId,
     /// The incarnation that returned the view.
-    pub incarnation: u32,
+    pub(crate) incarnation: u32,
     /// The value that `Raft::view` returned.
-    pub view: RaftView,
+    pub(crate) view: RaftView,
     /// When the view was observed.
-    pub when: Duration,
+    pub(crate) when: Duration,
 }
 
 impl Views {

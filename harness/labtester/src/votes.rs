@@ -19,7 +19,7 @@ use crate::views::Seen;
 
 /// The votes that servers have announced.
 #[derive(Debug, Clone)]
-pub struct Votes {
+pub(crate) struct Votes {
     servers: Vec<Voter>,
 }
 
@@ -51,13 +51,13 @@ struct Asked {
 
 impl Votes {
     /// Creates an empty record for a cluster with the given number of servers.
-    pub fn new(servers: usize) -> Votes {
+    pub(crate) fn new(servers: usize) -> Votes {
         Votes { servers: vec![Voter::default(); servers] }
     }
 
     /// Records that a server received a request for its vote. `incarnation` is `None` if the server could not be
     /// observed.
-    pub fn asked(
+    pub(crate) fn asked(
         &mut self,
         (server, incarnation): (ServerId, Option<u32>),
         call: u64,
@@ -82,7 +82,7 @@ impl Votes {
     ///
     /// `seen` is the server's state as it replies. It is `None` if the server does not implement `view`, or if the
     /// reply was discarded.
-    pub fn answered(
+    pub(crate) fn answered(
         &mut self,
         server: ServerId,
         (call, from): (u64, ServerId),
@@ -101,7 +101,7 @@ impl Votes {
 
     /// Records a server's request for votes. If the server has voted for itself, the request announces that vote.
     /// Returns a failure if the server has already announced a vote for another candidate in this term.
-    pub fn asks(&mut self, seen: &Seen) -> Result<(), Failure> {
+    pub(crate) fn asks(&mut self, seen: &Seen) -> Result<(), Failure> {
         let is_its_own = seen.view.voted_for == Some(seen.server);
         if is_its_own { self.tells(seen, seen.server) } else { Ok(()) }
     }
@@ -135,7 +135,7 @@ impl Votes {
 
     /// Checks a server's state when it sends a request or a reply, since the message depends on that state. Returns a
     /// failure if the server has forgotten a vote that an earlier incarnation announced.
-    pub fn acts_on(&self, seen: &Seen) -> Result<(), Failure> {
+    pub(crate) fn acts_on(&self, seen: &Seen) -> Result<(), Failure> {
         let Seen { server, ref view, .. } = *seen;
         let told = self.servers[server.0].told.filter(|told| told.incarnation != seen.incarnation);
         let Some(told) = told.filter(|told| view.current_term <= told.term) else { return Ok(()) };
