@@ -49,8 +49,6 @@ pub enum End {
     /// affect the grade.
     Ended(ExitStatus),
     OutOfTime,
-    /// Unused: a process is never killed for printing too much.
-    TooMuchPrinted,
     /// The process sent a message that cannot have come from the tester.
     Forged(String),
     Stopped,
@@ -80,7 +78,6 @@ impl End {
                 (None, None) => "the process ended".to_owned(),
             },
             End::OutOfTime => format!("more than {} s of wall time", limits.wall.as_secs()),
-            End::TooMuchPrinted => format!("more than {} bytes of output", limits.print),
             End::Forged(what) => format!("forged: {what}"),
             End::Stopped => "stopped".to_owned(),
         }
