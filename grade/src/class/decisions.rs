@@ -12,8 +12,9 @@ use csv::WriterBuilder;
 
 use super::cells::{self, Row};
 use super::entry::Entry;
+use super::finding::Owner;
 use super::item::{file_name, stem};
-use super::owners::{Owner, Owners, Role};
+use super::owners::Owners;
 use super::people::Person;
 use super::reserved::{GRADEBOOK, MATCHES};
 use super::spreadsheet::{self, harmless};
@@ -290,8 +291,7 @@ fn students<'o>(cell: &str, owners: &'o Owners) -> Result<Vec<&'o Person>> {
         !table::is_rounded(&cell.to_uppercase()),
         "`{cell}` was rounded by a spreadsheet program; write the student's name before the number"
     );
-    // An alias stands for a file, and may be another student's name.
-    let found = owners.named(&table::id(cell), &|role, _| role != Role::Alias).unwrap_or_default();
+    let found = owners.of_decision(&table::id(cell)).unwrap_or_default();
     let (cell, advice) = (excerpt(cell), "write their number or name, `yes` or `nobody`");
     ensure!(!found.people.is_empty(), "`{cell}` is not exactly one student or group; {advice}");
     Ok(found.people)

@@ -6,10 +6,11 @@ use std::path::Path;
 use super::circumstances::Circumstances;
 use super::decisions::{KEPT, WAIT, has_table};
 use super::entry::Entry;
+use super::finding::{Finding, Owner};
 use super::gradebook::Gradebook;
 use super::item::file_name;
 use super::keys::is_particle_in;
-use super::owners::{Finding, Owner, Owners};
+use super::owners::Owners;
 use super::reserved::HISTORY;
 use super::unused::{Fact, Kind, Unused};
 use crate::files::text::key;
@@ -25,7 +26,7 @@ pub(super) struct Earlier<'o> {
     predates_table: bool,
     predates_history: bool,
     /// The submissions that were marked as inferred, and the keys in their names.
-    pub(super) inferred: BTreeMap<String, Vec<String>>,
+    inferred: BTreeMap<String, Vec<String>>,
 }
 
 impl<'o> Earlier<'o> {
@@ -35,6 +36,10 @@ impl<'o> Earlier<'o> {
         let predates_table = guesses.rows.is_empty() && !has_table(folder);
         let (predates_history, inferred) = (!folder.join(HISTORY).exists(), guesses.inferred);
         Some(Earlier { owners, book, unused, predates_table, predates_history, inferred })
+    }
+
+    pub(super) fn was_inferred(&self, file: &Entry) -> bool {
+        self.inferred.contains_key(&file.name)
     }
 
     /// Returns the student who had a file, or its author if it was unmatched.

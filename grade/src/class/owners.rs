@@ -1,65 +1,55 @@
-//! Looks up the students and groups on a roster by a whole name, such as a file's or that of a platform's account.
+//! Looks up a whole name, or a platform's account, among the roster's students and groups. The rules are under
+//! "Whole names and accounts" in `CLASS.md`.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::entry::Account;
+use super::finding::{Evidence, Finding, Owner};
 use super::people::Person;
 use super::platforms::Platform;
-use super::words::{Word, joined, spelling, words};
+use super::words::{Word, joined, loose, words};
 use crate::files::text::{key, normalized};
+use crate::maps::grouped;
 
-/// A student or a group.
-pub(super) struct Owner<'p> {
-    /// The name and number that staff see. It identifies the owner when it is read back.
-    pub(super) label: String,
-    pub(super) members: Vec<&'p Person>,
-    pub(super) group: Option<String>,
-}
-
-/// What is known about a name.
-#[derive(Default)]
-pub(super) struct Finding<'o> {
-    /// Its students, or none if they are not certain.
-    pub(super) people: Vec<&'o Person>,
-    /// The certain owner, or else the suggestion.
-    pub(super) owner: Option<&'o Owner<'o>>,
-    /// The reasons, if the name is not exactly the owner's.
-    pub(super) inference: Option<Vec<String>>,
-    /// The name has the student's number or login, and their whole name.
-    pub(super) has_both_keys: bool,
-    /// An alias or the platform's id names the students.
-    pub(super) is_fact: bool,
-    /// Everyone who has a key in the name, or is suggested.
-    pub(super) candidates: Vec<&'o Person>,
-}
-
-/// What a name is to its owner, in order of precedence.
+/// How well a name fits an owner, best first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Role {
+enum Rank {
     Group,
-    /// A group's name with other punctuation.
+    /// A group's name with other accents or punctuation.
     LikeGroup,
-    /// An alias, or the id of an account on the platform. If the two disagree, staff must decide.
-    Alias,
+    /// An alias, or the platform's id.
+    Id,
+    /// A student's name, number, login or email address.
     Name,
-    /// A name in another order, or a name or alias with other case, accents or punctuation.
-    Likeness,
+    /// A student's name in another order, or any name or alias with other case, accents or punctuation.
+    LikeName,
 }
 
-/// A role that a name has, and the position of its owner in `Owners::all`.
-type Hit = (Role, usize);
+/// A name on the roster.
+struct Name {
+    text: String,
+    /// The rank of a name that is spelled exactly like this one.
+    rank: Rank,
+    /// The position of its owner in `Owners::all`.
+    owner: usize,
+}
 
-/// Selects the students, and the roles of their names, that a lookup considers.
-pub(super) type Filter<'a> = dyn Fn(Role, &Person) -> bool + 'a;
+/// An owner whom a name or an account fits.
+struct Hit<'o> {
+    owner: &'o Owner<'o>,
+    rank: Rank,
+    /// The name is the student's alias, or is like it.
+    is_alias: bool,
+}
 
+/// The students and groups on a roster.
 pub(super) struct Owners<'p> {
     /// The students in the roster's order, and then the groups.
     pub(super) all: Vec<Owner<'p>>,
     platform: Platform,
-    /// Maps the [`loose`] form of a name to its role, its exact spelling and its position in `all`.
-    names: BTreeMap<String, Vec<(Role, String, usize)>>,
-    /// Maps each account id or alias, in lower case, to its positions in `all`.
+    /// The roster's names, by their [`loose`] form.
+    names: BTreeMap<String, Vec<Name>>,
+    /// The students' positions in `all`, by their alias, or else by their id on the platform. The keys are in lower case.
     ids: BTreeMap<String, Vec<usize>>,
 }
 
@@ -67,134 +57,173 @@ impl<'p> Owners<'p> {
     pub(super) fn new(roster: &'p [Person], platform: Platform) -> Owners<'p> {
         let mut owners =
             Owners { all: Vec::new(), platform, names: BTreeMap::new(), ids: BTreeMap::new() };
-        let mut groups: BTreeMap<String, Vec<&Person>> = BTreeMap::new();
         for person in roster {
-            let ids = person.own_ids.iter().chain(&person.handles);
-            let labels: Vec<_> = ids.map(|id| format!("{} ({id})", person.given)).collect();
-            if let Some(id) = person.alias.as_ref().or(person.id.as_ref()) {
-                owners.ids.entry(id.to_lowercase()).or_default().push(owners.all.len());
-            }
-            owners.add(Role::Alias, &person.alias);
-            owners.add(Role::Name, person.names().chain(&labels).chain([&person.name]));
-            owners.add(Role::Likeness, &person.likenesses);
-            let label = labels.first().unwrap_or(&person.name).clone();
-            owners.all.push(Owner { label, members: vec![person], group: None });
-            if let Some(group) = &person.group {
-                groups.entry(normalized(group).to_lowercase()).or_default().push(person);
-            }
+            owners.add_student(person);
         }
+
+        let group = |person: &Person| Some(normalized(person.group.as_ref()?).to_lowercase());
+        let groups = grouped(roster.iter().filter_map(|person| Some((group(person)?, person))));
         for (name, members) in groups {
             let label = format!("{name} (group)");
-            owners.add(Role::Group, [&name, &label]);
+            owners.add_names(owners.all.len(), Rank::Group, [&name, &label]);
             owners.all.push(Owner { label, members, group: Some(name) });
         }
         owners
     }
 
-    /// Indexes names of the next owner.
-    fn add<'a>(&mut self, role: Role, names: impl IntoIterator<Item = &'a String>) {
-        for name in names {
-            let entry = (role, normalized(name), self.all.len());
+    fn add_student(&mut self, person: &'p Person) {
+        let owner = self.all.len();
+        if let Some(id) = person.alias.as_ref().or(person.id.as_ref()) {
+            self.ids.entry(id.to_lowercase()).or_default().push(owner);
+        }
+
+        let ids = person.own_ids.iter().chain(&person.handles);
+        let labels: Vec<_> = ids.map(|id| format!("{} ({id})", person.given)).collect();
+        self.add_names(owner, Rank::Id, &person.alias);
+        self.add_names(owner, Rank::Name, person.names().chain(&labels).chain([&person.name]));
+        self.add_names(owner, Rank::LikeName, &person.likenesses);
+
+        let label = labels.first().unwrap_or(&person.name).clone();
+        self.all.push(Owner { label, members: vec![person], group: None });
+    }
+
+    fn add_names<'a>(
+        &mut self,
+        owner: usize,
+        rank: Rank,
+        all: impl IntoIterator<Item = &'a String>,
+    ) {
+        for name in all {
+            let entry = Name { text: normalized(name), rank, owner };
             self.names.entry(loose(name)).or_default().push(entry);
         }
     }
 
     /// Returns the student with this name in the results.
     pub(super) fn student(&self, name: &str) -> Option<&Owner<'p>> {
-        self.all.iter().find(|owner| owner.members[0].name == name)
+        self.all.iter().find(|owner| owner.student().is_some_and(|person| person.name == name))
     }
 
-    /// Looks up a whole name. Returns `None` if it is nobody's.
-    pub(super) fn named(&self, name: &str, counts: &Filter) -> Option<Finding<'_>> {
-        // A group's bare number may just as well be a student's.
-        let is_number = !name.contains(char::is_alphabetic);
-        let demoted = |role| if is_number && role <= Role::LikeGroup { Role::Name } else { role };
-        let hits: Vec<Hit> = self.hits(name, counts).map(|(role, n)| (demoted(role), n)).collect();
+    /// Looks up a file's name. Returns `None` if it is not a name on the roster.
+    pub(super) fn of_file(&self, name: &str) -> Option<Finding<'_>> {
+        self.choose(&self.hits_of_typed(name))
+    }
+
+    /// Looks up a decision in `matches.csv`. An alias does not count, because it stands for a file, and may be another
+    /// student's name.
+    pub(super) fn of_decision(&self, name: &str) -> Option<Finding<'_>> {
+        let mut hits = self.hits_of_typed(name);
+        hits.retain(|hit| !hit.is_alias);
         self.choose(&hits)
     }
 
-    /// Looks up the account that a platform has written into the name of `author`'s files.
+    /// Looks up the account that a platform has written into the names of `author`'s files.
     pub(super) fn of_account(&self, author: &str, account: &Account) -> Option<Finding<'_>> {
-        let person = |n: &usize| self.all[*n].members[0];
-        let holders = self.ids.get(&account.id.to_lowercase()).map_or(&[][..], Vec::as_slice);
-        // An alias replaces a student's name. If both sides have an id, a name alone is a namesake's.
-        let counts = &|role, one: &Person| match one.alias {
-            Some(_) => role == Role::Alias || one.name == author,
-            None => one.id.is_none() || account.id.is_empty(),
-        };
-        let mut hits: Vec<Hit> = self.hits(&account.name, counts).collect();
-        hits.extend(self.hits(author, counts));
-        // Canvas gives groups the same name if they differ only in punctuation, but adds one member's id.
-        let has_uploader =
-            |n: usize| holders.iter().all(|m| self.all[n].members.contains(&person(m)));
-        if self.platform == Platform::Canvas {
-            hits.retain(|(role, n)| *role > Role::LikeGroup || has_uploader(*n));
-        }
-        let is_other = |(role, n): Hit| role > Role::LikeGroup && !holders.contains(&n);
-        let is_anothers = self.hits(&account.name, &|_, _| true).any(is_other);
-        let fits = |n: &&usize| person(n).may_have(&account.name, self.platform, is_anothers);
-        hits.extend(holders.iter().filter(fits).map(|n| (Role::Alias, *n)));
-        self.choose(&hits)
-    }
+        let positions = self.ids.get(&account.id.to_lowercase()).into_iter().flatten();
+        let with_id: Vec<&Owner> = positions.map(|position| &self.all[*position]).collect();
 
-    fn hits(&self, name: &str, counts: &Filter) -> impl Iterator<Item = Hit> {
-        let (exact, mut rest) = (normalized(name), words(name));
-        // `team1 (2)` is not `team12`, and `jsmith_2` need not be `jsmith2` if there is a `jsmith`.
-        let is_version =
-            rest.pop_if(|last| last.is_version()).map(|_| joined(&rest)).is_some_and(|rest| {
-                rest.ends_with(char::is_numeric) || self.names.contains_key(&loose(&rest))
-            });
-        let equal = self.names.get(&loose(name)).into_iter().flatten();
-        equal.filter_map(move |(role, text, n)| match role {
-            _ if is_version && !words(text).last().is_some_and(Word::is_version) => None,
-            // Accents may be left out, but `Hùng` is not `Hưng`.
-            _ if !text.is_ascii() && !exact.is_ascii() && key(text) != key(&exact) => None,
-            Role::Group if *text == exact.to_lowercase() => Some((Role::Group, *n)),
-            Role::Group => Some((Role::LikeGroup, *n)),
-            _ if !counts(*role, self.all[*n].members[0]) => None,
-            _ => Some((if *text == exact { *role } else { Role::Likeness }, *n)),
-        })
-    }
+        let mut hits = self.hits(&account.name);
+        let is_anothers_name =
+            hits.iter().any(|hit| hit.owner.group.is_none() && !with_id.contains(&hit.owner));
+        hits.extend(self.hits(author));
+        hits.retain(|hit| match hit.owner.student() {
+            // An alias replaces the student's names.
+            Some(person) if person.alias.is_some() => hit.is_alias || person.name == author,
+            // If both the student and the account have an id, only the id counts.
+            Some(person) => person.id.is_none() || account.id.is_empty(),
+            // Canvas drops the punctuation that may tell two groups apart, but adds the id of one member.
+            None if self.platform == Platform::Canvas => {
+                with_id.iter().all(|uploader| hit.owner.members.contains(&uploader.members[0]))
+            }
+            None => true,
+        });
 
-    /// Picks the hit that takes precedence.
-    fn choose(&self, hits: &[Hit]) -> Option<Finding<'_>> {
-        let tied = best(hits.iter().map(|(role, n)| (Reverse(role), *n)));
-        let owner = &self.all[*tied.last()?];
-        // On Gradescope, a group's members share an id.
-        let is_shared = self.platform == Platform::Gradescope
-            && hits.iter().all(|(role, _)| *role == Role::Alias);
-        if tied.len() > 1 && !is_shared {
-            return Some(Finding::suggesting(Some(owner).filter(|one| one.group.is_some())));
-        }
-        let mut people: Vec<_> = tied.iter().flat_map(|n| self.all[*n].members.clone()).collect();
-        // An alias adds its student to a group. On Moodle, one group's id may be the alias of another group's member.
-        let joins = |(_, n): &&Hit| owner.group.is_some() && self.all[*n].group.is_none();
-        for person in hits.iter().filter(joins).map(|(_, n)| self.all[*n].members[0]) {
-            let is_free = person.group.is_none() || self.platform != Platform::Moodle;
-            if person.alias.is_some() && is_free && !people.contains(&person) {
-                people.push(person);
+        for owner in with_id {
+            if owner.members[0].may_have(&account.name, self.platform, is_anothers_name) {
+                hits.push(Hit { owner, rank: Rank::Id, is_alias: false });
             }
         }
-        let is_fact = hits.iter().any(|(role, n)| *role == Role::Alias && tied.contains(n));
-        Some(Finding { people, is_fact, ..Finding::suggesting(Some(owner)) })
+        self.choose(&hits)
     }
-}
 
-impl<'o> Finding<'o> {
-    pub(super) fn suggesting(owner: Option<&'o Owner<'o>>) -> Finding<'o> {
-        Finding { owner, ..Finding::default() }
+    /// Returns the hits for a name that a person has typed. A bare number is as likely to be a student's as a group's.
+    fn hits_of_typed(&self, name: &str) -> Vec<Hit<'_>> {
+        let mut hits = self.hits(name);
+        if !name.contains(char::is_alphabetic) {
+            for hit in hits.iter_mut().filter(|hit| hit.owner.group.is_some()) {
+                hit.rank = Rank::Name;
+            }
+        }
+        hits
     }
-}
 
-/// Returns the owners who share the highest rank.
-pub(super) fn best<R: Ord>(ranked: impl Iterator<Item = (R, usize)>) -> Vec<usize> {
-    let ranked: BTreeSet<(R, usize)> = ranked.collect();
-    let highest = ranked.last().map(|(rank, _)| rank);
-    ranked.iter().filter(|(rank, _)| Some(rank) == highest).map(|(_, n)| *n).collect()
-}
+    /// Returns a hit for each name on the roster that equals `name`, apart from case, accents and punctuation.
+    fn hits(&self, name: &str) -> Vec<Hit<'_>> {
+        let (spelled, has_version) = (normalized(name), self.may_end_in_version(name));
+        let mut hits = Vec::new();
+        for Name { text, rank, owner } in self.names.get(&loose(name)).into_iter().flatten() {
+            if has_version && !words(text).last().is_some_and(Word::is_version) {
+                continue;
+            }
+            // Accents may be left out, but `Hùng` is not `Hưng`.
+            if !text.is_ascii() && !spelled.is_ascii() && key(text) != key(&spelled) {
+                continue;
+            }
+            let is_alias = *rank == Rank::Id;
+            let rank = match rank {
+                Rank::Group if *text == spelled.to_lowercase() => Rank::Group,
+                Rank::Group => Rank::LikeGroup,
+                _ if *text == spelled => *rank,
+                _ => Rank::LikeName,
+            };
+            hits.push(Hit { owner: &self.all[*owner], rank, is_alias });
+        }
+        hits
+    }
 
-/// Drops case, accents, punctuation and leading zeros, unless nothing would be left.
-pub(super) fn loose(name: &str) -> String {
-    let key = spelling(&key(name));
-    Some(key.trim_start_matches('0')).filter(|key| !key.is_empty()).unwrap_or(name).to_owned()
+    /// Returns `true` if the number at the end of a name may be a version: `team1 (2)` is not `team12`, and `jsmith_2`
+    /// need not be `jsmith2` if there is a `jsmith`.
+    fn may_end_in_version(&self, name: &str) -> bool {
+        let mut words = words(name);
+        if words.pop_if(|last| last.is_version()).is_none() {
+            return false;
+        }
+        let rest = joined(&words);
+        rest.ends_with(char::is_numeric) || self.names.contains_key(&loose(&rest))
+    }
+
+    /// Picks the owner with the best rank. Returns `None` if there are no hits.
+    fn choose<'o>(&'o self, hits: &[Hit<'o>]) -> Option<Finding<'o>> {
+        let best = hits.iter().map(|hit| hit.rank).min()?;
+        let is_best =
+            |owner: &&Owner| hits.iter().any(|hit| hit.rank == best && hit.owner == *owner);
+        let tied: Vec<&Owner> = self.all.iter().filter(is_best).collect();
+        // Groups come last, so this is a group if any of the tied owners is.
+        let owner = *tied.last()?;
+
+        // On Gradescope, the id is a submission's, so the members of a group share it.
+        let share_an_id =
+            self.platform == Platform::Gradescope && hits.iter().all(|hit| hit.rank == Rank::Id);
+        if tied.len() > 1 && !share_an_id {
+            return Some(Finding::suggesting(owner.group.is_some().then_some(owner)));
+        }
+
+        let mut people: Vec<&Person> = tied.iter().flat_map(|one| one.members.clone()).collect();
+        if owner.group.is_some() {
+            for person in hits.iter().filter_map(|hit| hit.owner.student()) {
+                if self.joins_by_alias(person) && !people.contains(&person) {
+                    people.push(person);
+                }
+            }
+        }
+        let evidence = if best == Rank::Id { Evidence::Id } else { Evidence::Name };
+        Some(Finding { owner: Some(owner), people, evidence })
+    }
+
+    /// Returns `true` if a student who fits the same file as a group shares that group's submission.
+    fn joins_by_alias(&self, person: &Person) -> bool {
+        // On Moodle, one group's id may equal the alias of another group's member by chance.
+        let is_in_another = self.platform == Platform::Moodle && person.group.is_some();
+        person.alias.is_some() && !is_in_another
+    }
 }

@@ -1,20 +1,22 @@
 //! What `history.json` remembers about one file, and how each run updates it.
 
-use std::mem::take;
+use std::mem::{replace, take};
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
 use super::decisions::{Decision, Decisions, is_nobody};
+use super::finding::Finding;
 use super::identity::Identity;
-use super::objection::{Answer, Names, Now, Then, has_lost_a_rival, objection};
-use super::owners::{Finding, Owners};
+use super::objection::{Answer, Holders, Now, Then, has_lost_a_candidate, names, objection};
+use super::owners::Owners;
 use super::people::Person;
 use super::register::Register;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Past {
-    /// The students who last had the file, including a group's members who have left since.
+    /// The students who last had the file, including a group's members who have left since. Empty if nobody had it,
+    /// or if its uploader may have had unknown partners.
     pub(super) students: Vec<Identity>,
     #[serde(flatten)]
     pub(super) reading: Reading,
@@ -31,9 +33,9 @@ pub(super) struct Past {
 /// The students to whom a file's name pointed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Reading {
-    /// Those whom the rule chose.
+    /// Those whom it matched.
     pub(super) fits: Vec<Identity>,
-    /// Everyone who had a key in the name.
+    /// Everyone who had a key in the name. Empty if the match was applied, since a rival no longer matters then.
     pub(super) candidates: Vec<Identity>,
 }
 
@@ -50,6 +52,8 @@ pub(super) struct Case<'a, 'o> {
     /// The file's name in `matches.csv`.
     pub(super) cell: &'a str,
     pub(super) found: &'a Finding<'o>,
+    /// Everyone who has a key in the name, or is suggested.
+    pub(super) candidates: Vec<&'o Person>,
     /// `--accept-suggestions` was passed.
     pub(super) accepts: bool,
 }
@@ -58,8 +62,18 @@ pub(super) enum Review<'o> {
     /// The file waits again, for this reason.
     Objection(String),
     Decision(Decision<'o>),
-    /// The rule applies.
+    /// Staff have not decided, so the match applies if there is one.
     Undecided,
+}
+
+/// What staff have done to a file's answers since the previous run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Edit {
+    None,
+    Answered,
+    Cleared,
+    /// Unlike clearing another answer, this does not say that the file may go to others than its former students.
+    ClearedNobody,
 }
 
 impl Past {
@@ -73,73 +87,90 @@ impl Past {
     /// Checks a file against its past, and remembers what this run has found.
     pub(super) fn review<'o>(
         &mut self,
-        Case { cell, found, accepts }: Case,
+        case: &Case<'_, 'o>,
         table: &mut Decisions,
         owners: &'o Owners,
         register: &Register,
     ) -> Result<Review<'o>> {
-        self.retire(cell, table);
-        let answers = table.answers(cell);
-        let is_answer_new = answers != self.answers;
-        // Clearing `nobody` does not say that the file may go to others than its former students.
-        let clears_nobody = answers.is_empty() && self.answers.iter().any(|old| is_nobody(old));
-        self.answers = answers;
-        let (answer, review) = match table.about(cell, "", owners) {
-            Err(error) if is_answer_new => return Err(error),
-            Ok(None) if self.outdated.is_empty() => (Answer::None, Review::Undecided),
-            Ok(None) | Err(_) => (Answer::Void, Review::Undecided),
-            Ok(Some(None)) => (Answer::Wait, Review::Decision(None)),
-            Ok(Some(Some(people))) => {
-                (Answer::Students(names(&people)), Review::Decision(Some(people)))
-            }
+        self.retire(case.cell, table);
+        let edit = self.replace_answers(table.answers(case.cell));
+        let answer = match table.about(case.cell, "", owners) {
+            Ok(Some(Some(people))) => Answer::Students(people),
+            Ok(Some(None)) => Answer::Wait,
+            Ok(None) if self.outdated.is_empty() => Answer::None,
+            // Staff have cleared the answer in the file's new row.
+            Ok(None) => Answer::Void,
+            // The same answer was valid in the previous run, so its student has left.
+            Err(_) if edit == Edit::None => Answer::Void,
+            Err(error) => return Err(error),
         };
 
-        // A new answer responds to the latest run. An old one is compared with the roster that it was last valid for.
-        // Clearing one decides nothing, so the rivals from both still count.
-        let known = match self.questioned.take() {
-            Some(known) if !is_answer_new => known,
-            Some(Reading { fits, candidates }) if self.answers.is_empty() => {
-                Reading { fits, candidates: [candidates, self.reading.candidates.clone()].concat() }
-            }
-            _ => self.reading.clone(),
-        };
-        let suggested = found.owner.map_or(&[][..], |owner| &owner.members);
-        let now = Now {
-            answer,
-            is_answer_new: is_answer_new && !clears_nobody,
-            fits: names(&found.people),
-            suggested: names(suggested),
-            proposed: names(if accepts && found.people.is_empty() {
-                suggested
-            } else {
-                &found.people
-            }),
-            candidates: names(&found.candidates),
-            is_fact: found.is_fact,
-            has_both_keys: found.has_both_keys,
-        };
-        let then = self.then(&known, register);
-        let objection = objection(&then, &now);
-
-        let latest = || Reading::default().with(&now, register);
-        (self.reading, self.questioned) = match now.answer {
-            _ if objection.is_some() => (latest(), Some(known)),
-            // A student whom the decision has overruled may leave and return.
-            Answer::Students(_) => (known.with(&now, register), None),
-            Answer::None if !now.fits.is_empty() => {
-                (Reading { fits: register.with(&[], &now.fits), candidates: Vec::new() }, None)
-            }
-            Answer::None if has_lost_a_rival(&then, &now) => {
-                (latest(), Some(known.with(&now, register)))
-            }
-            _ => (latest(), None),
-        };
-        if objection.is_some() || matches!(now.answer, Answer::Void) {
-            table.reopen(cell);
+        let baseline = self.baseline(edit);
+        let (then, now) = (self.then(&baseline, register), case.now(&answer, edit));
+        if let Some(change) = objection(&then, &now) {
+            self.reading = Reading::default().with(&now, register);
+            self.questioned = Some(baseline);
+            table.reopen(case.cell);
+            let given_to = self.given_to(register);
+            return Ok(Review::Objection(format!("the roster has changed {change}{given_to}")));
         }
-        let Some(objection) = objection else { return Ok(review) };
-        let change = objection.change();
-        Ok(Review::Objection(format!("the roster has changed {change}{}", self.given_to(register))))
+        self.remember(&baseline, &then, &now, register);
+
+        Ok(match answer {
+            Answer::Students(people) => Review::Decision(Some(people)),
+            Answer::Wait => Review::Decision(None),
+            Answer::None => Review::Undecided,
+            Answer::Void => {
+                table.reopen(case.cell);
+                Review::Undecided
+            }
+        })
+    }
+
+    fn replace_answers(&mut self, answers: Vec<String>) -> Edit {
+        let old = replace(&mut self.answers, answers);
+        if self.answers == old {
+            Edit::None
+        } else if !self.answers.is_empty() {
+            Edit::Answered
+        } else if old.iter().any(|answer| is_nobody(answer)) {
+            Edit::ClearedNobody
+        } else {
+            Edit::Cleared
+        }
+    }
+
+    /// Returns the earlier reading that today's is compared with.
+    fn baseline(&self, edit: Edit) -> Reading {
+        let Some(mut before_the_wait) = self.questioned.clone() else {
+            return self.reading.clone();
+        };
+        match edit {
+            Edit::None => before_the_wait,
+            // Staff have answered with the previous run's roster in mind.
+            Edit::Answered => self.reading.clone(),
+            // Clearing decides nothing, so the rivals on both rosters still count.
+            Edit::Cleared | Edit::ClearedNobody => {
+                before_the_wait.candidates.extend_from_slice(&self.reading.candidates);
+                before_the_wait
+            }
+        }
+    }
+
+    /// Stores what the next run will compare with, for a file without an objection.
+    fn remember(&mut self, baseline: &Reading, then: &Then, now: &Now, register: &Register) {
+        self.reading = Reading::default().with(now, register);
+        self.questioned = None;
+        match now.answer {
+            // A student whom the decision has overruled is no newcomer if they leave and return.
+            Answer::Students(_) => self.reading = baseline.with(now, register),
+            Answer::None if !now.fits.is_empty() => self.reading.candidates.clear(),
+            // The file still waits. The student who left must count as a rival once the name fits someone.
+            Answer::None if has_lost_a_candidate(then, now) => {
+                self.questioned = Some(baseline.with(now, register));
+            }
+            Answer::None | Answer::Wait | Answer::Void => {}
+        }
     }
 
     /// Records whose the file now is.
@@ -149,6 +180,11 @@ impl Past {
         let is_same = register.names(&self.students) == people;
         self.students.retain(|old| is_same && register.find(old).is_none());
         self.students = register.with(&self.students, &people);
+    }
+
+    /// Records that the student whom the name matched may have unknown partners. See [`Holders::Uploader`].
+    pub(super) fn expect_partners(&mut self) {
+        self.students.clear();
     }
 
     /// Makes `table` ignore the answers that staff have followed by another.
@@ -164,9 +200,15 @@ impl Past {
     }
 
     fn then<'r>(&self, known: &Reading, register: &'r Register) -> Then<'r> {
+        let was_matched = !known.fits.is_empty() && known.candidates.is_empty();
+        let holders = match self.students.len() {
+            0 if was_matched => Holders::Uploader(register.names(&known.fits)),
+            0 => Holders::Nobody,
+            1 => Holders::Student(register.names(&self.students)),
+            _ => Holders::Group(register.names(&self.students)),
+        };
         Then {
-            students: (!self.students.is_empty()).then(|| register.names(&self.students)),
-            was_a_groups: self.students.len() > 1,
+            holders,
             fits: register.names(&known.fits),
             candidates: register.names(&known.candidates),
             has_a_candidate_left: known.candidates.iter().any(|old| register.find(old).is_none()),
@@ -190,15 +232,24 @@ impl Past {
     }
 }
 
+impl<'o> Case<'_, 'o> {
+    fn now<'a>(&'a self, answer: &'a Answer<'o>, edit: Edit) -> Now<'a, 'o> {
+        let Finding { owner, people, evidence } = self.found;
+        let fits = names(people);
+        let suggested = owner.map(|owner| names(&owner.members)).unwrap_or_default();
+        let proposed = if self.accepts && fits.is_empty() { &suggested } else { &fits }.clone();
+        let is_answer_new = matches!(edit, Edit::Answered | Edit::Cleared);
+        let candidates = names(&self.candidates);
+        Now { answer, is_answer_new, fits, evidence, suggested, proposed, candidates }
+    }
+}
+
 impl Reading {
+    /// Returns this reading, with the students of today's added.
     fn with(&self, now: &Now, register: &Register) -> Reading {
         Reading {
             fits: register.with(&self.fits, &now.fits),
             candidates: register.with(&self.candidates, &now.candidates),
         }
     }
-}
-
-pub(super) fn names<'p>(people: &[&'p Person]) -> Names<'p> {
-    people.iter().map(|one| &*one.name).collect()
 }

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::identity::{ACCOUNT, CANVAS, Identity};
 use super::objection::Names;
-use super::owners::best;
 use crate::files::text::key;
-use crate::maps::grouped;
+use crate::maps::{best, grouped};
 
 /// What stands where a student has no id, apart from punctuation and zeros. Two students who share one have nothing in common.
 const PLACEHOLDERS: [&str; 10] =

@@ -2,7 +2,7 @@
 
 use deunicode::deunicode;
 
-use crate::files::text::normalized;
+use crate::files::text::{key, normalized};
 
 /// A number with at most this many digits is that of a lab, a section or a version.
 pub(super) const SHORT: usize = 2;
@@ -71,4 +71,10 @@ pub(super) fn is_short(phrase: &str) -> bool {
 /// Also `true` for kana and hangul.
 pub(super) fn is_ideograph(c: char) -> bool {
     c >= '\u{2e80}'
+}
+
+/// Drops case, accents, punctuation and leading zeros, unless nothing would be left.
+pub(super) fn loose(name: &str) -> String {
+    let key = spelling(&key(name));
+    Some(key.trim_start_matches('0')).filter(|key| !key.is_empty()).unwrap_or(name).to_owned()
 }

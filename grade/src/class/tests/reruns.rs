@@ -369,3 +369,25 @@ fn a_short_table_is_read_in_the_encoding_of_the_rosters_names() {
         assert!(fs::read_to_string(out.join("matches.csv")).unwrap().contains(name));
     }
 }
+
+#[test]
+fn a_file_that_may_be_a_groups_can_gain_students_but_not_lose_its_uploader() {
+    let waits = |later: &str| {
+        let course = Course::new();
+        let [table, out, file] = ["roster.csv", "out", "team1_4101_90001_lab.zip"]
+            .map(|name| course.0.path().join(name));
+        fs::write(&file, "").unwrap();
+        let run = |rows: &str| {
+            fs::write(&table, format!("Student,ID,SIS Login ID,group\n{rows}")).unwrap();
+            let (roster, earlier) = (Some(table.clone()), Some(out.clone()));
+            let (files, tables) = ([file.clone()], Tables { roster, earlier, ..Tables::default() });
+            let mut class = Class::find(&files, &tables, Layout::Class, &Labs::default()).unwrap();
+            class.save_matches(&out).unwrap();
+            !class.known.guesses.waiting.is_empty()
+        };
+        assert!(!run("Al,4101,al,\nBo,4102,bo,"));
+        run(later)
+    };
+    assert!(!waits("Al,4101,al,team1\nBo,4102,bo,team1"));
+    assert!(waits("Al,4109,al,\nBo,4102,bo,team1"));
+}
