@@ -1,9 +1,7 @@
 //! Keeps a grading run's scores when it is resumed, although the release that began it matched files by other rules.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::circumstances::Circumstances;
 use super::decisions::{KEPT, WAIT, has_table};
 use super::entry::Entry;
 use super::finding::{Finding, Owner};
@@ -22,24 +20,20 @@ const NAMESAKES: &str = "the roster";
 pub(super) struct Earlier<'o> {
     owners: &'o Owners<'o>,
     book: Gradebook,
-    unused: Unused,
     predates_table: bool,
     predates_history: bool,
-    /// The submissions that were marked as inferred, and the keys in their names.
-    inferred: BTreeMap<String, Vec<String>>,
 }
 
 impl<'o> Earlier<'o> {
     pub(super) fn read(folder: &Path, owners: &'o Owners<'o>) -> Option<Earlier<'o>> {
         let book = Gradebook::read(folder).ok().filter(|book| !book.roster.is_empty())?;
-        let Circumstances { unused, guesses, .. } = Circumstances::read(folder).ok()?;
-        let predates_table = guesses.rows.is_empty() && !has_table(folder);
-        let (predates_history, inferred) = (!folder.join(HISTORY).exists(), guesses.inferred);
-        Some(Earlier { owners, book, unused, predates_table, predates_history, inferred })
+        let predates_table = book.guesses.rows.is_empty() && !has_table(folder);
+        let predates_history = !folder.join(HISTORY).exists();
+        Some(Earlier { owners, book, predates_table, predates_history })
     }
 
     pub(super) fn was_inferred(&self, file: &Entry) -> bool {
-        self.inferred.contains_key(&file.name)
+        self.book.guesses.inferred.contains_key(&file.name)
     }
 
     /// Returns the student who had a file, or its author if it was unmatched.
@@ -47,13 +41,13 @@ impl<'o> Earlier<'o> {
         let row = self.book.rows.iter().find(|row| row.submission == file.name);
         // A report beside the work has no row, only a note.
         let is_note = |fact: &Fact| fact.subject.starts_with(&(file_name(&file.path) + ","));
-        let noted = || self.book.roster.keys().find(|name| self.unused.of(name).any(is_note));
+        let noted = || self.book.roster.keys().find(|name| self.book.unused.of(name).any(is_note));
         row.map(|row| &row.student).or_else(noted)
     }
 
     /// Returns the suggestion and decision of a row in `matches.csv`, if today's rule would change the file's result.
     pub(super) fn row(&self, file: &Entry, found: &Finding<'o>) -> Option<(&'o Owner<'o>, &str)> {
-        let mut keys = self.inferred.get(&file.name).into_iter().flatten();
+        let mut keys = self.book.guesses.inferred.get(&file.name).into_iter().flatten();
         let fits_a_newcomer = |word: &str| {
             let people = self.owners.all.iter().flat_map(|owner| &owner.members);
             let mut new = people.filter(|person| !self.book.roster.contains_key(&person.name));
@@ -68,13 +62,13 @@ impl<'o> Earlier<'o> {
             // As a resubmission, a file that was unmatched could replace or withhold a score. A new alias is meant to.
             let has_work = found.people.iter().any(|person| {
                 person.alias.as_ref().is_none_or(|alias| key(alias) != key(&file.author))
-                    && !self.unused.is_in_doubt(&person.name)
+                    && !self.book.unused.is_in_doubt(&person.name)
                     && self.book.rows.iter().any(|row| row.student == person.name)
             });
             return has_work.then_some((found.owner?, WAIT));
         }
         let is_doubt = |fact: &Fact| fact.kind == Kind::Contested || fact.subject == NAMESAKES;
-        let is_questioned = found.people.is_empty() && !self.unused.of(student).any(is_doubt);
+        let is_questioned = found.people.is_empty() && !self.book.unused.of(student).any(is_doubt);
         let group = found.owner.filter(|one| one.members.iter().any(|it| it.name == *student));
         is_questioned.then_some((group.or_else(|| self.owners.student(student))?, KEPT))
     }
@@ -83,8 +77,8 @@ impl<'o> Earlier<'o> {
     /// Otherwise the file would now withhold the zeros of the whole class.
     pub(super) fn namesake(&self, file: &Entry, unused: &mut Unused) -> Option<&String> {
         let student = self.student(file)?;
-        let doubt = self.unused.of(student).find(|fact| fact.subject == NAMESAKES)?;
-        for (name, fact) in self.unused.doubts().filter(|(_, fact)| *fact == doubt) {
+        let doubt = self.book.unused.of(student).find(|fact| fact.subject == NAMESAKES)?;
+        for (name, fact) in self.book.unused.doubts().filter(|(_, fact)| *fact == doubt) {
             unused.add(name, [fact.clone()]);
         }
         Some(student)

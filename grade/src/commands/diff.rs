@@ -7,7 +7,6 @@ use std::process::ExitCode;
 use anyhow::Result;
 
 use super::run::settings::Settings;
-use crate::class::circumstances::Circumstances;
 use crate::class::deadlines::{Claim, Mark};
 use crate::class::grade::rounded;
 use crate::class::gradebook::Gradebook;
@@ -64,25 +63,25 @@ pub fn run(options: &Options) -> Result<ExitCode> {
 
 impl Values {
     fn read(folder: &Path) -> Result<Values> {
-        let (book, circumstances) = (Gradebook::read(folder)?, Circumstances::read(folder)?);
+        let book = Gradebook::read(folder)?;
         let mut values = Values::default();
         values.add("", "full marks", points(Some(book.max_score())));
         // Include the lateness settings even if this grading run has no deadline, because `grade term` uses them to
         // count late days.
-        let deadlines = &circumstances.deadlines;
+        let deadlines = &book.deadlines;
         if book.rows.iter().any(|row| row.time.is_some()) || !deadlines.claims.is_empty() {
             values.add("", "late days", deadlines.clock.describe());
             values.add("", "--trust-policy", deadlines.trusts_policy.to_string());
         }
-        values.add_students(&book, &circumstances);
-        values.add_submissions(&book, &circumstances);
+        values.add_students(&book);
+        values.add_submissions(&book);
         Ok(values)
     }
 
-    fn add_students(&mut self, book: &Gradebook, circumstances: &Circumstances) {
-        for standing in book.standings_in(circumstances) {
+    fn add_students(&mut self, book: &Gradebook) {
+        for standing in book.standings() {
             let student = standing.student;
-            let is_excused = circumstances.unused.is_excused(student);
+            let is_excused = book.unused.is_excused(student);
             self.add(
                 student,
                 "",
@@ -94,10 +93,10 @@ impl Values {
         }
     }
 
-    fn add_submissions(&mut self, book: &Gradebook, circumstances: &Circumstances) {
+    fn add_submissions(&mut self, book: &Gradebook) {
         for row in &book.rows {
-            let Claim { due, mark } = circumstances.deadlines.claim(&row.submission);
-            let days = book.lateness(row, &circumstances.deadlines).days();
+            let Claim { due, mark } = book.deadlines.claim(&row.submission);
+            let days = book.lateness(row).days();
             let mut values = vec![
                 ("time", row.time.map(String::from)),
                 ("individual deadline", due.map(String::from)),

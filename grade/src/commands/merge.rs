@@ -7,7 +7,6 @@ use anyhow::{Context as _, Result, ensure};
 use labstudent::commands::merge;
 pub use labstudent::commands::merge::Options;
 
-use crate::class::circumstances::Circumstances;
 use crate::class::folders;
 use crate::class::gradebook::Gradebook;
 use crate::class::history::History;
@@ -33,7 +32,6 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     let is_free = !out.join("grading.json").exists() || grading_of(out)? == grading;
     ensure!(is_free, "{} belongs to another grading run", out.display());
     let mut whole = Gradebook::read(&shards[0])?.unmarked();
-    let circumstances = Circumstances::read(&shards[0])?;
     let mut graded = Vec::new();
     for shard in shards {
         let name = shard.display();
@@ -47,10 +45,6 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
         );
         let part = Gradebook::read(shard)?;
         whole.merge(&part).with_context(|| name.to_string())?;
-        ensure!(
-            Circumstances::read(shard)?.for_scores() == circumstances.for_scores(),
-            "{name} was graded with different deadlines, tables or uploads"
-        );
         graded.extend(
             part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),
         );
@@ -67,7 +61,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
         ledger.write(MATCHES, table)?;
         ledger.close()?;
     }
-    let results = Results::new(out, whole, circumstances)?;
+    let results = Results::new(out, whole)?;
     for (shard, name) in graded {
         results.copy(&name, shard)?;
     }

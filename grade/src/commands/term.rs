@@ -10,7 +10,6 @@
 //! penalty cannot be applied twice.
 
 mod account;
-mod compat;
 mod entry;
 mod exceptions;
 mod gradings;
@@ -18,6 +17,7 @@ mod groups;
 mod matches;
 mod reports;
 mod scorer;
+mod stored_names;
 mod students;
 mod summary;
 mod table;
@@ -136,7 +136,7 @@ impl Term {
 
     /// Returns `true` if the account is that of a file which waits in `matches.csv`, and which no exception settles.
     fn waits(&self, account: &Account) -> bool {
-        let has_rows = |one: &Graded| !one.circumstances.guesses.waiting.is_empty();
+        let has_rows = |one: &Graded| !one.book.guesses.waiting.is_empty();
         self.gradings.iter().zip(&account.entries).any(|(grading, entry)| {
             entry.notes.contains(&Note::NotOnRoster) && grading.as_ref().is_some_and(has_rows)
         })

@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 
-use crate::class::deadlines::Deadlines;
 use crate::class::gradebook::{Gradebook, StudentScore};
 use crate::class::sheet::Sheet;
 use crate::class::spreadsheet::{harmless, number, text, writer};
@@ -36,11 +35,7 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
 }
 
 /// Formats `students.csv`, which has a line for each student.
-pub fn students(book: &Gradebook) -> Result<String> {
-    students_of(book, &book.standings_by(&Deadlines::default()))
-}
-
-pub(crate) fn students_of(book: &Gradebook, standings: &[StudentScore]) -> Result<String> {
+pub(crate) fn students(book: &Gradebook, standings: &[StudentScore]) -> Result<String> {
     let mut writer = writer();
     writer.write_record([
         "student",
@@ -66,15 +61,7 @@ pub(crate) fn students_of(book: &Gradebook, standings: &[StudentScore]) -> Resul
 }
 
 /// Formats the score export for a platform.
-pub fn sheet(book: &Gradebook, sheet: &Sheet) -> Result<String> {
-    sheet_of(book, sheet, &book.standings_by(&Deadlines::default()))
-}
-
-pub(crate) fn sheet_of(
-    book: &Gradebook,
-    sheet: &Sheet,
-    standings: &[StudentScore],
-) -> Result<String> {
+pub(crate) fn sheet(book: &Gradebook, sheet: &Sheet, standings: &[StudentScore]) -> Result<String> {
     let scores = standings.iter().filter_map(|one| Some((one.student, one.score_in(sheet)?)));
     sheet.text(book.max_score(), &scores.collect::<Vec<_>>())
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::details::{AllDetails, Details};
-use crate::class::circumstances::Circumstances;
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Marks, Row, StudentScore};
 use crate::class::note::Note;
@@ -77,7 +76,6 @@ const MINOR: [(Note, &str); 14] = [
 
 pub(crate) struct Overview<'a> {
     pub(crate) book: &'a Gradebook,
-    pub(crate) circumstances: &'a Circumstances,
     details: &'a AllDetails,
     pub(crate) standings: Vec<StudentScore<'a>>,
     /// The tests that at least one submission fails, lowest pass rate first.
@@ -139,14 +137,10 @@ impl Concern<'_> {
 }
 
 impl<'a> Overview<'a> {
-    pub(crate) fn new(
-        book: &'a Gradebook,
-        circumstances: &'a Circumstances,
-        details: &'a AllDetails,
-    ) -> Overview<'a> {
-        let standings = book.standings_in(circumstances);
-        let concerns = concerns(book, details, &standings, circumstances);
-        Overview { book, circumstances, details, standings, rates: rates(book), concerns }
+    pub(crate) fn new(book: &'a Gradebook, details: &'a AllDetails) -> Overview<'a> {
+        let standings = book.standings();
+        let concerns = concerns(book, details, &standings);
+        Overview { book, details, standings, rates: rates(book), concerns }
     }
 
     pub(crate) fn details(&self, row: &Row) -> Option<&'a Details> {
@@ -223,7 +217,6 @@ fn concerns<'a>(
     book: &'a Gradebook,
     details: &'a AllDetails,
     standings: &[StudentScore<'a>],
-    circumstances: &Circumstances,
 ) -> Vec<Concern<'a>> {
     let mut cases: BTreeMap<Topic, Vec<Case>> = BTreeMap::new();
     for row in &book.rows {
@@ -239,7 +232,7 @@ fn concerns<'a>(
     for StudentScore { student, row, notes, .. } in standings {
         // The loop above has already listed the scan findings, along with their source lines.
         for &note in notes.iter().filter(|note| **note != Note::Findings) {
-            let text = explanation(note, student, *row, circumstances).join("\n");
+            let text = explanation(note, student, *row, book).join("\n");
             cases.entry(topic(note)).or_default().push(Case { name: student, row: *row, text });
         }
     }
@@ -250,15 +243,15 @@ fn concerns<'a>(
 }
 
 /// Returns the lines that explain a note about a student. `row` is the submission that counts.
-fn explanation(note: Note, student: &str, row: Option<&Row>, all: &Circumstances) -> Vec<String> {
+fn explanation(note: Note, student: &str, row: Option<&Row>, book: &Gradebook) -> Vec<String> {
     match (note, row) {
         (Note::Unused(kind), _) => {
-            all.unused.of(student).filter(|fact| fact.kind == kind).map(Fact::for_staff).collect()
+            book.unused.of(student).filter(|fact| fact.kind == kind).map(Fact::for_staff).collect()
         }
         (Note::Inferred, Some(Row { submission, .. })) => {
-            vec![format!("{submission}, by {}", all.guesses.inferred[submission].join(", "))]
+            vec![format!("{submission}, by {}", book.guesses.inferred[submission].join(", "))]
         }
-        (Note::UnmatchedFile, _) => all.guesses.unmatched[student].iter().cloned().collect(),
+        (Note::UnmatchedFile, _) => book.guesses.unmatched[student].iter().cloned().collect(),
         _ => Vec::new(),
     }
 }

@@ -175,11 +175,3 @@ fn cut(line: &str, columns: usize) -> String {
 fn width(text: &str) -> usize {
     text.chars().map(|c| if c < '\u{1100}' { 1 } else { 2 }).sum()
 }
-
-#[cfg(test)]
-impl crate::class::gradebook::Gradebook {
-    pub(crate) fn summary(&self) -> String {
-        let circumstances = crate::class::circumstances::Circumstances::default();
-        Overview::new(self, &circumstances, &crate::outputs::details::AllDetails::new()).in_full()
-    }
-}

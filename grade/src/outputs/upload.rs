@@ -8,8 +8,7 @@ use anyhow::Result;
 use super::overview::Overview;
 use super::results::GRADE;
 use super::{FEEDBACK, REPORT, report};
-use crate::class::circumstances::Circumstances;
-use crate::class::gradebook::{Row, StudentScore};
+use crate::class::gradebook::{Gradebook, Row, StudentScore};
 use crate::class::recipient::{CANVAS, MOODLE, Recipient};
 use crate::class::unused::Kind;
 use crate::files::ledger::Ledger;
@@ -29,18 +28,18 @@ pub(super) fn remove(ledger: &Ledger) -> Result<()> {
 /// Writes the zip. A shard writes none.
 pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     let ledger = Ledger::new(out);
-    let Overview { book, circumstances, .. } = overview;
+    let book = overview.book;
     let is_whole = cfg!(feature = "formats") && book.rows.iter().all(|row| row.marks.is_some());
-    let name = circumstances.recipients.values().next().filter(|_| is_whole).map(Recipient::upload);
+    let name = book.recipients.values().next().filter(|_| is_whole).map(Recipient::upload);
     let Some(name) = name else { return Ok(()) };
 
     let (mut upload, mut addressed) = (Files::new(), BTreeSet::new());
     let mut left_out: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (row, mut files) in shareable(&ledger, overview)? {
-        let mut facts = circumstances.unused.of(&row.student);
+        let mut facts = book.unused.of(&row.student);
         let may_be_anothers =
             facts.any(|fact| [Kind::Unmatched, Kind::Contested].contains(&fact.kind));
-        let recipient = circumstances.recipients.get(&row.submission).filter(|_| !may_be_anothers);
+        let recipient = book.recipients.get(&row.submission).filter(|_| !may_be_anothers);
         let Some(recipient) = recipient.filter(|recipient| recipient.can_open()) else {
             let why = recipient.map_or("the recipient is uncertain", |_| MISNAMED);
             left_out.entry(why).or_default().insert(&row.student);
@@ -69,7 +68,7 @@ pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
 /// Divides the class into *audiences*, whose members see each other's replies: those who share an upload, or on Canvas a
 /// group. Each member is represented by the submission that counts, if they are known and have one.
 fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
-    let Circumstances { recipients, groups, viewers, .. } = overview.circumstances;
+    let Gradebook { recipients, groups, viewers, .. } = overview.book;
     let is_canvas = recipients.values().any(|recipient| recipient.upload() == CANVAS);
     let known: BTreeSet<&str> = recipients.values().map(Recipient::user).collect();
     let rows = overview.book.rows_by_student();

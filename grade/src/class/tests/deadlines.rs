@@ -10,24 +10,27 @@ const POLICY: &str = "seeds = 1\n[late]\ndue = '2026-11-25 23:59 UTC'\npercent_p
 fn scores(files: &[&str], roster: &str, times: &str, options: Tables) -> String {
     let trusts_policy = options.trust_policy;
     let class = class(files, roster, times, options);
-    let class = match class.and_then(|class| class.require_times().map(|()| class)) {
+    let mut class = match class.and_then(|class| class.require_times().map(|()| class)) {
         Ok(class) => class,
         Err(error) => return error.to_string(),
     };
     let policy = Policy::parse(POLICY).unwrap();
     let terms = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
+    class.set_clock(Clock::parse(POLICY).unwrap(), trusts_policy);
     let mut book = class.gradebook(&terms, &policy);
+    // Leave only the notes about deadlines.
+    book.unused = Unused::default();
+    book.guesses.unmatched.clear();
     for row in &mut book.rows {
         row.marks = Some(Marks { complete: true, passed: vec![Some(1)], ..Marks::default() });
     }
-    let circumstances = class.circumstances(Clock::parse(POLICY).unwrap(), trusts_policy);
     let line = |one: gradebook::StudentScore| {
         let score = one.score.map_or("?".to_owned(), |score| format!("{score:.0}"));
         format!("{} {score} {}", one.student, one.notes.last().map_or("", |note| note.text()))
             .trim()
             .to_owned()
     };
-    book.standings_by(&circumstances.deadlines).into_iter().map(line).collect::<Vec<_>>().join("; ")
+    book.standings().into_iter().map(line).collect::<Vec<_>>().join("; ")
 }
 
 const EXTENDED: &str = "Al 100 extended on the platform";

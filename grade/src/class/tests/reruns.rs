@@ -32,7 +32,7 @@ impl Course {
     /// Like `run`, but also writes a gradebook.
     fn grade(&self, roster: &str, files: &[&str]) -> Class {
         let class = self.run(roster, files);
-        let book = class.gradebook(&[], &Policy::default()).json(&class.known).unwrap();
+        let book = class.gradebook(&[], &Policy::default()).json().unwrap();
         fs::write(self.0.path().join("out/gradebook.json"), book).unwrap();
         class
     }
@@ -255,7 +255,7 @@ fn an_earlier_releases_match_by_a_particle_is_kept() {
     let mut class = course.run("101,Jan van Dijk,,van_lab3|102,Bo", &["van_lab3", "102"]);
     class.known.guesses.inferred.insert("van_lab3".to_owned(), vec!["van".to_owned()]);
     let (out, book) = (course.0.path().join("out"), class.gradebook(&[], &Policy::default()));
-    fs::write(out.join("gradebook.json"), book.json(&class.known).unwrap()).unwrap();
+    fs::write(out.join("gradebook.json"), book.json().unwrap()).unwrap();
     fs::remove_file(out.join("history.json")).unwrap();
     let joined = course.run(&format!("{roster}|103,Eva van Loon"), &["van_lab3", "102"]);
     assert!(!joined.known.guesses.waiting.is_empty());

@@ -1,7 +1,6 @@
 //! Tests for reading realistic rosters and tables of submission times, and for exporting scores.
 
 use super::*;
-use crate::outputs::csv;
 use crate::policy::time::{Order, Zone};
 
 const CANVAS: [&str; 2] = ["brandtzoë_11_901_lab.zip", "ruizomar_LATE_12_902_lab.zip"];
@@ -77,7 +76,12 @@ pub(super) fn sheet(class: &Class) -> (String, String) {
     for row in &mut book.rows {
         row.marks = Some(Marks { complete: true, passed: vec![Some(4)], ..Marks::default() });
     }
-    (csv::sheet(&book, book.sheet.as_ref().unwrap()).unwrap().replace('\r', ""), book.summary())
+    (
+        csv::sheet(&book, book.sheet.as_ref().unwrap(), &book.standings())
+            .unwrap()
+            .replace('\r', ""),
+        book.summary(),
+    )
 }
 
 #[test]

@@ -122,7 +122,7 @@ impl Term {
             if folder != out {
                 History::merge(out, folder, &book.rows)?;
             }
-            fs::write(folder.join("gradebook.json"), book.json(&class.known)?)?;
+            fs::write(folder.join("gradebook.json"), book.json()?)?;
             let settings = json!({"identities": class.identities});
             fs::write(folder.join("grading.json"), settings.to_string())?;
         }

@@ -138,7 +138,7 @@ fn a_note_that_changes_no_score_does_not_outdate_an_earlier_run() {
     let continued = |roster: &str, fact: Option<Fact>| {
         let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
         let mut class = class(&["al.zip"], roster, "", options).unwrap();
-        let mut earlier = Circumstances::default();
+        let mut earlier = Gradebook::default();
         earlier.unused.add("al", fact);
         class.continue_from(&earlier);
         kinds(&class)

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use super::compat::infer;
+use super::stored_names::infer;
 use super::{Options, matches};
-use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Gradebook, Row};
 use crate::class::identity::Identity;
 use crate::class::sheet::Sheet;
@@ -20,7 +19,6 @@ use crate::policy::course::{Assignment, Course};
 pub(super) struct Graded {
     pub(super) folder: PathBuf,
     pub(super) book: Gradebook,
-    pub(super) circumstances: Circumstances,
     pub(super) sheet: Option<Sheet>,
     /// `true` if the grading run was not made for one of the assignments in `grade.toml`. Such a run presents its
     /// scores as final, whereas a run for an assignment leaves late penalties to `grade term`.
@@ -82,10 +80,9 @@ pub(super) fn assign(
             }
             only(&candidates, &settings, &book, labs).with_context(|| shown.to_string())?
         };
-        let mut circumstances =
-            matches::apply(folder, &mut settings, &mut book, labs, options.accept_suggestions)?;
-        circumstances.deadlines.trusts_policy |= options.trust_policy;
-        let graded = Graded::new(folder, settings, book, circumstances);
+        matches::apply(folder, &mut settings, &mut book, labs, options.accept_suggestions)?;
+        book.deadlines.trusts_policy |= options.trust_policy;
+        let graded = Graded::new(folder, settings, book);
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
                 "{} and {shown} are both grading runs for {name}: select one with {name}=FOLDER, \
@@ -175,12 +172,7 @@ fn parts(book: &Gradebook) -> BTreeSet<&str> {
 }
 
 impl Graded {
-    pub(super) fn new(
-        folder: &Path,
-        mut settings: Settings,
-        book: Gradebook,
-        circumstances: Circumstances,
-    ) -> Graded {
+    pub(super) fn new(folder: &Path, mut settings: Settings, book: Gradebook) -> Graded {
         let mut members: BTreeMap<String, Member> =
             book.roster.keys().map(|name| (name.clone(), Member::default())).collect();
         for row in &book.rows {
@@ -195,7 +187,6 @@ impl Graded {
             sheet: book.sheet.clone().or(settings.sheet),
             stands_alone: settings.assignment.is_none(),
             book,
-            circumstances,
             members,
             staff: settings.staff,
         }

@@ -58,6 +58,6 @@ pub(super) fn apply(
 /// Returns `true` if the student is in the group, going by the roster or by a submission name such as `Team Heron_12`.
 fn is_member(grading: &Graded, student: &str, group: &str) -> bool {
     let submissions = grading.members[student].rows.iter().map(Row::author);
-    let in_roster = grading.circumstances.groups.get(student).map(String::as_str);
+    let in_roster = grading.book.groups.get(student).map(String::as_str);
     submissions.chain(in_roster).any(|name| key(name) == key(group))
 }

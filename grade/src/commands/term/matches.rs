@@ -7,27 +7,26 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::class::circumstances::{Circumstances, Guesses};
 use crate::class::decisions::{Decisions, gist};
 use crate::class::folders::is_folder_of;
 use crate::class::gradebook::{Gradebook, Row};
+use crate::class::guesses::Guesses;
 use crate::class::{Class, Layout};
 use crate::commands::run::settings::Settings;
 use crate::labs::Labs;
 
-/// Updates `book` and `settings`, and returns the circumstances. If the class cannot be read as it was, the files whose
-/// rows have changed wait.
+/// Updates `book` and `settings`. If the class cannot be read as it was, the files whose rows have changed wait.
 pub(super) fn apply(
     folder: &Path,
     settings: &mut Settings,
     book: &mut Gradebook,
     labs: &Labs,
     accepts: bool,
-) -> Result<Circumstances> {
-    let (stored, table) = (Circumstances::read(folder)?, Decisions::read(Some(folder))?.rows());
-    let Guesses { rows, waiting, .. } = &stored.guesses;
+) -> Result<()> {
+    let table = Decisions::read(Some(folder))?.rows();
+    let Guesses { rows, waiting, .. } = &book.guesses;
     if book.roster.is_empty() || table == *rows && (!accepts || waiting.is_empty()) {
-        return Ok(stored);
+        return Ok(());
     }
     let class = class(folder, settings, labs, accepts).inspect_err(|why| {
         eprintln!("{}: rerun `grade run` to apply matches.csv: {why:#}", folder.display());
@@ -38,20 +37,20 @@ pub(super) fn apply(
             let (submission, student) = (file.clone(), file.clone());
             book.rows.push(Row { submission, student, time: None, marks: None });
         }
-        return Ok(stored);
+        return Ok(());
     };
-    class.continue_from(&stored);
-    let mut rows = class.gradebook(&book.tests, &settings.grading.policy).rows;
-    for (row, entry) in rows.iter_mut().zip(&class.entries) {
+    class.continue_from(book);
+    class.set_clock(book.deadlines.clock.clone(), book.deadlines.trusts_policy);
+    let mut new = class.gradebook(&book.tests, &settings.grading.policy);
+    for (row, entry) in new.rows.iter_mut().zip(&class.entries) {
         // A student who is new to a submission has no folder yet, but another has its results.
         let own = book.rows.iter().find(|row| row.submission == entry.name);
         let shared = || book.rows.iter().find(|row| is_folder_of(&row.submission, &entry.base));
         row.marks = own.or_else(shared).and_then(|graded| graded.marks.clone());
     }
-    let circumstances = class.circumstances(stored.deadlines.clock, stored.deadlines.trusts_policy);
-    (book.rows, book.roster, book.sheet) = (rows, class.roster, class.sheet);
+    *book = Gradebook { counts: book.counts, late: book.late.take(), ..new };
     (settings.identities, settings.staff) = (class.identities, class.staff);
-    Ok(circumstances)
+    Ok(())
 }
 
 fn class(folder: &Path, settings: &Settings, labs: &Labs, accepts: bool) -> Result<Class> {

@@ -22,10 +22,9 @@ pub(super) struct Scorer<'a> {
     assignment: &'a Assignment,
     grading: &'a Graded,
     /// A scratch gradebook with the same tests as the grading run. It is filled with one student's submissions at a
-    /// time, to determine which submission counts towards the grade.
+    /// time, to determine which submission counts towards the grade. Its deadlines are the run's, but count late days
+    /// by the assignment's rules.
     book: Gradebook,
-    /// The deadline information from the grading run, adjusted to count late days by the assignment's rules.
-    deadlines: Deadlines,
     /// Each student's score in the grading run's `students.csv`. `grade term` adds a note if its own result differs.
     /// The map is empty unless the grading run presented its scores as final (`Graded::stands_alone`).
     own_scores: BTreeMap<&'a str, f64>,
@@ -54,20 +53,20 @@ impl<'a> Scorer<'a> {
                 presences.insert(student.members.keys().copied().collect());
             }
         }
-        let standings = if grading.stands_alone {
-            grading.book.standings_in(&grading.circumstances)
-        } else {
-            Vec::new()
-        };
+        let standings = if grading.stands_alone { grading.book.standings() } else { Vec::new() };
         let own_scores = standings.iter().filter_map(|one| Some((one.student, one.score?)));
-        let book = Gradebook { tests: grading.book.tests.clone(), counts, ..Gradebook::default() };
-        let clock = assignment.clock().continuing(&grading.circumstances.deadlines.clock);
+        let clock = assignment.clock().continuing(&grading.book.deadlines.clock);
+        let book = Gradebook {
+            tests: grading.book.tests.clone(),
+            counts,
+            deadlines: Deadlines { clock, ..grading.book.deadlines.clone() },
+            ..Gradebook::default()
+        };
         Scorer {
             n,
             assignment,
             grading,
             book,
-            deadlines: Deadlines { clock, ..grading.circumstances.deadlines.clone() },
             own_scores: own_scores.collect(),
             has_strays,
             presences,
@@ -85,7 +84,7 @@ impl<'a> Scorer<'a> {
 
     fn unused(&self, student: &Student) -> impl Iterator<Item = Kind> {
         let member = student.members.get(&self.n).into_iter();
-        member.flat_map(|member| self.grading.circumstances.unused.of(member)).map(|fact| fact.kind)
+        member.flat_map(|member| self.grading.book.unused.of(member)).map(|fact| fact.kind)
     }
 
     /// Returns the student's outcome. `available` is the number of slip days that the student may spend.
@@ -135,8 +134,10 @@ impl<'a> Scorer<'a> {
 
     fn lateness(&self, row: &Row, extra_days: u64) -> Lateness {
         let due = self.assignment.due;
-        let is_on_time = self.deadlines.claim(&row.submission).mark == Some(Mark::NotLate);
-        match due.map(|due| self.deadlines.lateness(&row.submission, row.time, due, extra_days)) {
+        let is_on_time = self.book.deadlines.claim(&row.submission).mark == Some(Mark::NotLate);
+        match due
+            .map(|due| self.book.deadlines.lateness(&row.submission, row.time, due, extra_days))
+        {
             None => Lateness::Days(0),
             Some(Lateness::Unknown) if is_on_time => Lateness::Days(0),
             Some(lateness) => lateness,
@@ -173,7 +174,7 @@ impl<'a> Scorer<'a> {
 
         self.book.roster = [(rows[0].student.clone(), extra_days)].into();
         (self.book.rows, self.book.late) = (accepted, late.clone());
-        let (book, standing) = (&self.book, self.book.standings_by(&self.deadlines).remove(0));
+        let (book, standing) = (&self.book, self.book.standings().remove(0));
         let may_count: Vec<&Row> = match (by_hand, standing.score, book.counts) {
             (None, Some(_), _) => standing.row.into_iter().collect(),
             (None, None, Counts::Best) => book.rows.iter().collect(),
@@ -225,7 +226,7 @@ impl<'a> Scorer<'a> {
         if self.grading.lacks_on_roster(member) && !is_named {
             entry.notes.insert(Note::NotOnRoster);
         }
-        let guesses = &self.grading.circumstances.guesses;
+        let guesses = &self.grading.book.guesses;
         if entry.submission.as_ref().is_some_and(|name| guesses.inferred.contains_key(name)) {
             entry.notes.insert(Note::Inferred);
         }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::*;
-use crate::class::circumstances::Circumstances;
 use crate::class::deadlines::{Claim, Mark};
 use crate::class::gradebook::{Gradebook, Marks, Row};
 use crate::class::identity::Identity;
@@ -78,8 +77,7 @@ fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
         "staff": staff
     });
     let settings: Settings = serde_json::from_value(settings).unwrap();
-    (words != "-")
-        .then(|| Graded::new(Path::new("graded"), settings, book, Circumstances::default()))
+    (words != "-").then(|| Graded::new(Path::new("graded"), settings, book))
 }
 
 fn try_term(policy: &str, gradings: [&str; 3], exceptions: &str) -> Result<Term> {
@@ -152,7 +150,7 @@ fn a_platforms_mark_replaces_a_missing_time_only_for_work_that_is_not_late() {
     let course = Course::parse(COURSE, &Labs::default()).unwrap();
     let mut graded = grading("ada 50@?, bob 50@?, cyd 50@?", course.assignments[0].due).unwrap();
     let marks = [("ada@0", Mark::NotLate), ("bob@0", Mark::Late { least: 0, most: None })];
-    graded.circumstances.deadlines.claims =
+    graded.book.deadlines.claims =
         marks.map(|(name, mark)| (name.to_owned(), Claim { due: None, mark: Some(mark) })).into();
     let exceptions = Exceptions::parse("", &course).unwrap();
     let term = Term::new(course, vec![Some(graded), None, None], exceptions, Counts::Last).unwrap();
