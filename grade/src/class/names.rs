@@ -228,7 +228,7 @@ fn with_contents(path: &Path) -> String {
 
 /// Returns `true` if `path` is a Rust file or contains one. Call this only for a path that contains no workspace.
 fn has_code(path: &Path, labs: &Labs) -> bool {
-    let read = Submission::read_for(path, labs).map_err(anyhow::Error::downcast);
+    let read = Submission::read(path, labs).map_err(anyhow::Error::downcast);
     has_extension(&file_name(path), "rs")
         || matches!(read, Err(Ok(NoWorkspace { has_rust: true, .. })))
 }
@@ -236,7 +236,7 @@ fn has_code(path: &Path, labs: &Labs) -> bool {
 /// Returns `true` if `path` should be treated as a submission: it contains a workspace, it cannot be read (and so might
 /// contain one), or it is an archive with Rust files.
 fn is_work(path: &Path, labs: &Labs) -> bool {
-    match Submission::read_for(path, labs).map_err(anyhow::Error::downcast) {
+    match Submission::read(path, labs).map_err(anyhow::Error::downcast) {
         Err(Ok(NoWorkspace { has_rust, .. })) => has_rust && path.is_file(),
         _ => true,
     }

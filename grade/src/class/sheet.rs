@@ -28,16 +28,16 @@ pub(super) const END_OF_LINE: [&str; 2] = ["End-of-Line Indicator", "#"];
 
 /// A template for the export file, with everything except the scores.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Sheet {
-    pub file: String,
+pub(crate) struct Sheet {
+    pub(crate) file: String,
     /// The column headers. The last one is the header of the score column.
-    pub header: Vec<String>,
+    pub(crate) header: Vec<String>,
     /// Maps each student to the cells that precede the score in their row.
-    pub rows: BTreeMap<String, Vec<String>>,
+    pub(crate) rows: BTreeMap<String, Vec<String>>,
     /// The assignment's maximum points on the platform, if known.
-    pub maximum: Option<f64>,
+    pub(crate) maximum: Option<f64>,
     /// If `true`, scores are scaled to `maximum`.
-    pub scale: bool,
+    pub(crate) scale: bool,
 }
 
 /// An assignment, parsed from a column header in a platform's gradebook.

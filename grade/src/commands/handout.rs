@@ -128,14 +128,9 @@ pub fn labs(staff: &Files) -> Result<Labs> {
     Labs::of(staff)?.with(&Choice::parse(&policy.unwrap_or_default()).context("grade.toml")?)
 }
 
-/// Like [`write_for`], but uses the labs selected in `grade.toml`.
-pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
-    write_for(staff, reader, &labs(staff)?, folder)
-}
-
 /// Generates the workspace that `reader` receives, checks it for leaked secrets, writes it to `folder`, and returns its
 /// files. An existing handout in the folder is updated in place, keeping any additions and edits.
-pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
+pub fn write(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
     let mut handout = Handout::open(folder)?;
     let mut tree = announced(staff, reader, labs)?;
     let changes = handout.update(tree.clone(), staff, Deleted::default())?;

@@ -24,49 +24,49 @@ pub(crate) const MOST_SLIP_DAYS: u64 = 365;
 /// The assignments of a term.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
-pub struct Course {
+pub(crate) struct Course {
     /// The number of penalty-free late days that each student has for the whole term.
-    pub slip_days: u64,
+    pub(crate) slip_days: u64,
     /// The assignments, sorted by deadline and then by name. Those without a deadline come first.
-    pub assignments: Vec<Assignment>,
+    pub(crate) assignments: Vec<Assignment>,
 }
 
 /// Work that is due at one deadline. It is graded as if by `--labs LABS --tests TESTS`.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
-pub struct Assignment {
-    pub name: String,
+pub(crate) struct Assignment {
+    pub(crate) name: String,
     /// The assignment's name on the course platform. Defaults to `name`.
-    pub title: String,
+    pub(crate) title: String,
     /// The names of the labs that the assignment covers, in whole or in part.
-    pub labs: Vec<String>,
+    pub(crate) labs: Vec<String>,
     /// The filters that select the assignment's tests. Empty if the assignment consists only of whole labs.
-    pub tests: Vec<String>,
+    pub(crate) tests: Vec<String>,
     /// All parts that the assignment covers, such as `3A`, whether it names them directly or includes their whole lab.
-    pub parts: Vec<String>,
+    pub(crate) parts: Vec<String>,
     /// The deadline, or `None` if work is never late.
-    pub due: Option<Time>,
+    pub(crate) due: Option<Time>,
     /// The deadline as the instructor wrote it, which preserves the class's time zone.
-    pub due_as_written: Option<String>,
+    pub(crate) due_as_written: Option<String>,
     /// The assignment's maximum contribution to the term total. If `None`, this is the sum of its tests' points.
-    pub weight: Option<f64>,
-    pub rules: Rules,
+    pub(crate) weight: Option<f64>,
+    pub(crate) rules: Rules,
 }
 
 /// The late policy for one assignment. Free days are used first, then slip days.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 #[non_exhaustive]
-pub struct Rules {
+pub(crate) struct Rules {
     /// The number of late days that cost neither points nor slip days.
-    pub free_days: u64,
+    pub(crate) free_days: u64,
     /// The percentage of the score that is lost for each late day not covered by free days or slip days.
-    pub percent_per_day: f64,
+    pub(crate) percent_per_day: f64,
     /// The maximum number of slip days that a student can spend on this assignment, or `None` for no limit.
-    pub max_slip_days: Option<u64>,
+    pub(crate) max_slip_days: Option<u64>,
     /// The maximum number of days late that a submission can be and still be accepted, or `None` for no limit.
-    pub max_days_late: Option<u64>,
+    pub(crate) max_days_late: Option<u64>,
     /// The grace period added to the deadline and to the end of each late day.
-    pub grace_minutes: u64,
+    pub(crate) grace_minutes: u64,
 }
 
 #[derive(Default, Deserialize)]
@@ -129,13 +129,13 @@ pub(super) fn check_spelling(policy: &str) -> Result<()> {
 impl Course {
     /// Reads the course from the policy in `file`, or from the `grade.toml` in `root` if `file` is `None`. If there is
     /// no policy, the course has no assignments.
-    pub fn find(file: Option<&Path>, root: &Path, labs: &Labs) -> Result<Course> {
+    pub(crate) fn find(file: Option<&Path>, root: &Path, labs: &Labs) -> Result<Course> {
         lenient::find(file, root, |text| Course::parse(text, labs))
     }
 
     /// Parses the course from the text of a policy file. The caller must already have applied the policy's choice of
     /// labs to `labs`.
-    pub fn parse(text: &str, labs: &Labs) -> Result<Course> {
+    pub(crate) fn parse(text: &str, labs: &Labs) -> Result<Course> {
         check_spelling(text)?;
         let File { term, assignments } = lenient::parse(text, has)?;
         if assignments.is_empty() {
@@ -180,7 +180,7 @@ impl Course {
     }
 
     /// Returns the assignment with this name or title, regardless of letter case and punctuation.
-    pub fn assignment(&self, name: &str) -> Result<&Assignment> {
+    pub(crate) fn assignment(&self, name: &str) -> Result<&Assignment> {
         self.assignments.iter().find(|assignment| assignment.is_called(name)).with_context(|| {
             let names: Vec<&str> = self.assignments.iter().map(|one| &*one.name).collect();
             let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };

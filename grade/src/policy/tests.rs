@@ -9,7 +9,7 @@ fn terms(policy: &str) -> Result<Vec<Terms>> {
         about("torture::d", 0),
         about("torture::e", 0),
     ];
-    Policy::parse(policy).unwrap().terms(&suite)
+    Policy::parse(policy).unwrap().terms(&suite, &Labs::default())
 }
 
 #[track_caller]
@@ -106,7 +106,7 @@ fn invalid_policies_are_refused() {
 #[test]
 fn the_policy_of_the_workspace_is_the_default() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../grade.toml");
-    let policy = Policy::read(&file).unwrap();
+    let policy = Policy::find(Some(&file), Path::new(".")).unwrap();
     let scan = policy.scan.values().all(|action| *action == Action::Reject);
     assert!(scan && policy.scan.len() == 6, "{:?}", policy.scan);
     assert_eq!(Policy { scan: BTreeMap::new(), ..policy }, Policy::default());
@@ -116,7 +116,8 @@ fn the_policy_of_the_workspace_is_the_default() {
 fn the_final_grading_never_has_fewer_seeds() {
     let text = "final_seeds = 50\nparts.3A.seeds = 5\nparts.3B.seeds = 80";
     let suite = ["raft_3A::a", "raft_3B::b", "raft_3C::c"].map(|test| about(test, 1));
-    let terms = Policy::parse(text).unwrap().after_deadline().terms(&suite).unwrap();
+    let terms =
+        Policy::parse(text).unwrap().after_deadline().terms(&suite, &Labs::default()).unwrap();
     assert_eq!(terms.iter().map(|terms| terms.seeds).collect::<Vec<_>>(), [50, 80, 50]);
 }
 
@@ -131,7 +132,7 @@ fn the_final_grading_has_no_more_real_runs() {
     let terms = Policy::parse(text)
         .unwrap()
         .after_deadline()
-        .terms(&["real::a", "real::b"].map(real))
+        .terms(&["real::a", "real::b"].map(real), &Labs::default())
         .unwrap();
     assert_eq!([terms[0].seeds, terms[1].seeds], [3, 20]);
 }
@@ -193,13 +194,16 @@ fn mits_tests_can_have_all_points_of_their_parts() {
         ("tests.'raft_3A_hidden::h'.points = 3", 52, 4.0, 63.0),
         ("parts.torture.points = 7", 52, 5.0, 70.0),
     ] {
-        let terms =
-            Policy::parse(&format!("graded = 'mit'\n{more}")).unwrap().terms(&suite).unwrap();
+        let terms = Policy::parse(&format!("graded = 'mit'\n{more}"))
+            .unwrap()
+            .terms(&suite, &Labs::default())
+            .unwrap();
         assert_eq!(terms.len(), count, "{more}");
         near(terms[0].points, points_of_3a);
         near(terms.iter().map(|terms| terms.points).sum(), total);
     }
-    let error = Policy::parse("graded = 'mit'").unwrap().terms(&suite[1..]).unwrap_err();
+    let error =
+        Policy::parse("graded = 'mit'").unwrap().terms(&suite[1..], &Labs::default()).unwrap_err();
     assert_eq!(error.to_string(), "MIT's test raft_3A::initial_election does not exist");
 }
 
@@ -211,7 +215,7 @@ fn a_new_test_changes_neither_named_points_nor_a_named_total() {
         (a, [10.0, 20.0, 2.0]),
         (&format!("{a}\ntests.'raft_3A::b'.points = 22"), [10.0, 22.0, 0.0]),
     ] {
-        let terms = Policy::parse(policy).unwrap().terms(&suite).unwrap();
+        let terms = Policy::parse(policy).unwrap().terms(&suite, &Labs::default()).unwrap();
         terms.iter().zip(points).for_each(|(terms, points)| near(terms.points, points));
     }
 }
@@ -233,8 +237,8 @@ fn points_for_the_stress_tests_of_one_lab_do_not_stop_the_grading_of_another() {
     let suite = [about("raft_3A::a", 4)];
     for policy in ["parts.torture.points = 5", "tests.'torture::kv'.points = 5"] {
         let policy = Policy::parse(policy).unwrap();
-        assert_eq!(policy.terms_for(&suite, &labs).unwrap().len(), 1);
-        assert!(policy.terms(&suite).is_err());
+        assert_eq!(policy.terms(&suite, &labs).unwrap().len(), 1);
+        assert!(policy.terms(&suite, &Labs::default()).is_err());
     }
 }
 

@@ -76,16 +76,16 @@ impl fmt::Display for Deviation {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Confinement {
     /// Whether a sandboxed process runs as a separate user.
-    pub user: bool,
+    pub(crate) user: bool,
     /// Whether namespaces are available. They cut a sandboxed process off from the network, and ensure that its
     /// children exit with it.
-    pub namespaces: bool,
+    pub(crate) namespaces: bool,
     /// Whether Landlock is available. With Landlock, a sandboxed test can read only libraries, and cannot write files.
     pub files: bool,
 }
 
 impl Confinement {
-    pub fn missing(self) -> Vec<&'static str> {
+    pub(crate) fn missing(self) -> Vec<&'static str> {
         let all = [
             (self.user, "a separate user (grade is not running as root)"),
             (self.namespaces, "network isolation (namespaces are not allowed)"),
@@ -152,7 +152,7 @@ pub struct Sandbox {
 
 impl Sandbox {
     /// Returns a command that runs `program` in the sandbox. Arguments added to the command are passed to `program`.
-    pub fn command(&self, program: &Path) -> Result<Command> {
+    pub(crate) fn command(&self, program: &Path) -> Result<Command> {
         self.command_with(&[], program)
     }
 
@@ -178,7 +178,7 @@ impl Sandbox {
 }
 
 /// Finds out which sandbox mechanisms work on this machine, by trying them in a separate process.
-pub fn probe() -> Result<Confinement> {
+pub(crate) fn probe() -> Result<Confinement> {
     Ok(ask::<Probe>(&[])?.confinement)
 }
 

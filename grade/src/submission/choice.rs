@@ -145,7 +145,9 @@ pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
         let why = wanted.first.iter().find_map(|name| work.why_left_out(name));
         return Err(why.map_or_else(|| wanted.missing(true).into(), |why| anyhow!("{why}")));
     }
-    Ok(Submission { files: work.files, ignored: work.ignored, passed_over: Vec::new() })
+    let why = |name: &&str| Some(((*name).to_owned(), work.why_left_out(name)?.to_owned()));
+    let left_out = wanted.crates.iter().filter_map(why).collect();
+    Ok(Submission { files: work.files, ignored: work.ignored, passed_over: Vec::new(), left_out })
 }
 
 /// Adds the paths in `others` to `work.ignored`, the list of files that were not graded. If a folder contains no graded
@@ -170,7 +172,7 @@ fn list_ignored(
     if let Some(first_left_out) = work.ignored.keys().nth(MAX_IGNORED).cloned() {
         let crates: Vec<String> = crates.iter().map(|name| format!("{name}/src/")).collect();
         let mut rest = work.ignored.split_off(&first_left_out);
-        // The entry for a whole crate says why its labs cannot be graded.
+        // A whole crate that was left out matters more than any file.
         work.ignored.extend(rest.extract_if(.., |path, _| crates.contains(path)));
         let count = rest.len();
         work.ignored.insert(format!("~ and {count} more"), "too many to list".to_owned());

@@ -15,7 +15,7 @@ pub const MAX_BYTES: usize = 1 << 20;
 pub const UNUSED: &str = "no `mod` names it";
 
 /// The prefix of the reason recorded in `Work::ignored` when a whole crate is left out.
-pub const LEFT_OUT: &str = "left out, because ";
+const LEFT_OUT: &str = "left out, because ";
 
 pub const NOT_A_SOURCE: &str = "not a Rust source of the labs";
 

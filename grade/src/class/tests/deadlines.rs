@@ -15,7 +15,7 @@ fn scores(files: &[&str], roster: &str, times: &str, options: Tables) -> String 
         Err(error) => return error.to_string(),
     };
     let policy = Policy::parse(POLICY).unwrap();
-    let terms = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
+    let terms = policy.terms(&[about("raft_3A::a", 100)], &Labs::default()).unwrap();
     class.set_clock(Clock::parse(POLICY).unwrap(), trusts_policy);
     let mut book = class.gradebook(&terms, &policy);
     // Leave only the notes about deadlines.

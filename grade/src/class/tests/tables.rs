@@ -72,7 +72,8 @@ fn read(files: &[&str], roster: impl AsRef<[u8]>, times: &str) -> String {
 /// Returns the score export and the summary, assuming that every submission earns 80 of 100 points.
 pub(super) fn sheet(class: &Class) -> (String, String) {
     let policy = Policy::parse("seeds = 5\ncurve.slope = {}").unwrap();
-    let mut book = class.gradebook(&policy.terms(&[about("raft_3A::a", 100)]).unwrap(), &policy);
+    let mut book = class
+        .gradebook(&policy.terms(&[about("raft_3A::a", 100)], &Labs::default()).unwrap(), &policy);
     for row in &mut book.rows {
         row.marks = Some(Marks { complete: true, passed: vec![Some(4)], ..Marks::default() });
     }

@@ -126,7 +126,7 @@ impl Package {
 
     fn tree(&self, name: &str, reader: Reader) -> Result<Tree> {
         let folder = self.scratch.join(name);
-        let mut files = handout::write_for(&self.staff, reader, &self.course, &folder)?;
+        let mut files = handout::write(&self.staff, reader, &self.course, &folder)?;
         files.remove(PRISTINE);
         Ok(Tree { files, folder })
     }

@@ -44,7 +44,7 @@ impl Selection {
         }
         test_names::sort(&mut tests);
         let mut policy = Policy::find(None, root)?;
-        let mut terms = run::selected_for(&policy, &tests, filters, labs)?;
+        let mut terms = run::selected(&policy, &tests, filters, labs)?;
         ensure!(
             terms.iter().all(|terms| terms.about.part != REAL),
             "the tests in part `{REAL}` require root, namespaces and programs that a package does \
@@ -58,7 +58,7 @@ impl Selection {
         policy.tests.retain(|test, _| tests.iter().any(|about| about.test == *test));
         if has_secrets {
             print("hidden tests are excluded, because students can read this package\n");
-            terms = run::selected_for(&policy, &tests, filters, labs)?;
+            terms = run::selected(&policy, &tests, filters, labs)?;
         }
         ensure!(!terms.is_empty(), "the policy excludes all selected tests");
 

@@ -41,7 +41,7 @@ due = 2026-12-01T12:00:00Z
 /// roster unless marked `stray` or `staff`.
 fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
     let policy = Policy::parse("seeds = 100\ncurve.slope = {}").unwrap();
-    let tests = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
+    let tests = policy.terms(&[about("raft_3A::a", 100)], &Labs::default()).unwrap();
     let mut book = Gradebook { tests, late: due.map(Late::deferred), ..Gradebook::default() };
     let (mut identities, mut staff) = (BTreeMap::new(), Vec::new());
     for student in words.split(", ").filter(|student| *student != "-") {
