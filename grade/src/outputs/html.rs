@@ -2,7 +2,7 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-pub(crate) use super::junit::escaped;
+pub(crate) use labrecord::words::xml_escaped as escaped;
 
 /// Returns the beginning of a page, up to and including its `<h1>` heading.
 pub(crate) fn head(title: &str, style: &str) -> String {
