@@ -107,7 +107,7 @@ fn set_panic_hook() {
     }));
 }
 
-/// Describes a destructor panic that is about to abort the process, in the format of `labsupervisor`'s `compat`.
+/// Describes a destructor panic that is about to abort the process, in the format of `labsupervisor`'s `abort_message`.
 ///
 /// If the destructor was running because of an earlier panic, the first line describes that earlier panic. The
 /// remaining lines are indented, and become the hint in the failure report.

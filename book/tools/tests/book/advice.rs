@@ -68,7 +68,7 @@ fn testers() -> String {
         folders.split(' ').flat_map(|folder| WalkDir::new(path(folder))).map(Result::unwrap);
     let sources = files.filter(|file| {
         file.path().extension().is_some_and(|end| end == "rs")
-            && !file.path().to_string_lossy().contains("src/compat")
+            && !file.path().to_string_lossy().contains("src/former_titles")
     });
     let code: String =
         sources.map(|file| fs::read_to_string(file.path()).unwrap() + "\0").collect();
