@@ -52,14 +52,16 @@ impl Course {
             compile_error!(\"it would refuse most kinds of archives\");
             use adler2 as _;"
         );
-        // As in the real one, the feature is off for students, and needs a crate of its own.
-        let manifest = "[package]\nname = 'grade'\nedition = '2024'\n\
-            [features]\nformats = ['dep:adler2']\n[dependencies]\nadler2 = { version = '2', optional = true }\n";
+        // As in the real one, students get neither the feature nor the crate that it needs.
+        let manifest = "[package]\nname = 'grade'\nedition = '2024'\n# hidden: from here\n\
+            [features]\nformats = ['dep:adler2']\n[dependencies]\nadler2 = { version = '2', optional = true }\n\
+            # hidden: to here\n";
         let hidden =
             "\n// hidden: from here\n#[path = \"../hidden/x.rs\"]\nmod x;\n// hidden: to here\n";
         for (path, more) in [
             ("grade/Cargo.toml", manifest),
             ("grade/src/main.rs", &main),
+            ("staff/handout/grade/src/main.rs", "fn main() { panic!(\"students cannot grade\") }"),
             ("raft/lab.toml", include_str!("../workspace/src/labs/3.toml")),
             ("kvraft/lab.toml", include_str!("../workspace/src/labs/4.toml")),
             ("grade.toml", POLICY),

@@ -156,7 +156,7 @@ fn announced(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
 
 fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Tree> {
     let (assignments, rubric) = match reader {
-        Reader::Student => {
+        Reader::Student | Reader::PublicGrader => {
             (course::assignments(&course::read(staff)?)?, course::rubric(staff, labs)?)
         }
         // The autograder package includes the whole policy, so it needs neither the assignment list nor the rubric.

@@ -36,7 +36,7 @@ pub(super) fn of(
     let included = labs.clone().choose(&included)?.and_needed_unless_supplied();
 
     let mut handed_out = tree::hand_out(staff, reader, &included)?;
-    let defaults = if reader == Reader::Student { &included } else { labs };
+    let defaults = if reader == Reader::Grader { labs } else { &included };
     manifests::set_defaults(&mut handed_out, defaults)?;
     manifests::record_staffs(&mut handed_out, &included)?;
     rubric::add(&mut handed_out, staff, &included, rubric)?;

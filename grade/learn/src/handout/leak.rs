@@ -16,8 +16,8 @@ const RUN: usize = 3;
 
 /// Returns the lines that `reader` must not see, each mapped to its `path:line`.
 ///
-/// The lines come from the solution crates (including their own tests and examples) and the mutants. If `reader` is a
-/// student, they also come from the hidden tests. Lines that also appear in a skeleton are not secret.
+/// The lines come from the solution crates (including their own tests and examples) and the mutants. If students can
+/// read the tree, they also come from the hidden tests. Lines that also appear in a skeleton are not secret.
 pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<String, String> {
     let is_in =
         |folders: &[String], path: &str| folders.iter().any(|folder| path.starts_with(folder));
@@ -48,7 +48,7 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     let mut files = Vec::from_iter(staff);
     files.sort_by_key(|(path, _)| labs.all().iter().any(|lab| path.starts_with(&lab.mutants)));
     for (path, contents) in files {
-        let is_hidden = is_in(&hidden, path) && reader == Reader::Student;
+        let is_hidden = is_in(&hidden, path) && reader != Reader::Grader;
         if !is_hidden && !is_in(&secret, path) {
             continue;
         }

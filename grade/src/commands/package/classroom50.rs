@@ -4,7 +4,7 @@
 //!  autograder.py       for each submission: builds the grader, and runs it outside the student's checkout
 //!  options.json        the tests to grade, the time for them, and the secret
 //!  runtime.json        the toolchain, for the assignment's settings
-//!  workspace.tar.gz    what students get, and grade.toml
+//!  workspace.tar.gz    what students get, the grader, and grade.toml
 //! ```
 
 use std::path::Path;
@@ -30,7 +30,7 @@ const LARGEST_WORKSPACE: usize = 10_000_000;
 
 pub(super) fn pack(package: &Package, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
-    let selection = package.select(Reader::Student)?;
+    let selection = package.select(Reader::PublicGrader)?;
     for (part, points) in &selection.parts {
         let is_whole = (points - points.round()).abs() < 1e-6;
         ensure!(
@@ -38,7 +38,7 @@ pub(super) fn pack(package: &Package, out: &Path) -> Result<()> {
             "Classroom 50 requires whole-number scores, but part {part} is worth {points} points"
         );
     }
-    let workspace = archive::pack(&package.workspace(Reader::Student, &selection)?.files)?;
+    let workspace = archive::pack(&package.workspace(Reader::PublicGrader, &selection)?.files)?;
     ensure!(workspace.len() <= LARGEST_WORKSPACE, "the handout is too large for Classroom 50");
 
     let options =

@@ -119,9 +119,9 @@ impl Package {
         Ok(tree)
     }
 
-    /// Returns what students get.
+    /// Returns what students get, with the grader.
     pub(super) fn handout(&self) -> Result<Tree> {
-        self.tree("handout", Reader::Student)
+        self.tree("handout", Reader::PublicGrader)
     }
 
     fn tree(&self, name: &str, reader: Reader) -> Result<Tree> {

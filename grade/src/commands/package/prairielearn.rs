@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  image/Dockerfile
-//!  image/source/               as in the zip for Gradescope, but only with what students get; the same for all assignments
+//!  image/source/               as in the zip for Gradescope, but without hidden tests; the same for all assignments
 //!  question/info.json
 //!  question/question.html
 //!  question/tests/             /grade/tests in the container: run.sh, options, secret, and the list `files`

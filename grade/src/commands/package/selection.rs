@@ -51,7 +51,7 @@ impl Selection {
              not set up; select the other parts with --tests, and grade this part with `grade run`"
         );
 
-        let is_secret = |test: &str| reader == Reader::Student && test_names::is_hidden(test);
+        let is_secret = |test: &str| reader != Reader::Grader && test_names::is_hidden(test);
         let has_secrets = tests.iter().any(|about| is_secret(&about.test));
         tests.retain(|about| about.part != REAL && !is_secret(&about.test));
         policy.parts.retain(|part, _| tests.iter().any(|about| about.part == *part));
