@@ -194,6 +194,7 @@ impl Handout {
             }
         }
         // Even a manifest with a conflict gets the entries that the new handout needs.
+        self.forget_old_packages(tree, changes)?;
         self.repair_manifests(tree, changes)?;
         unedited.iter().try_for_each(|folder| patch::forget(&self.folder, folder, changes))?;
         held.iter().try_for_each(|folder| self.hold(folder, tree, staff, changes))

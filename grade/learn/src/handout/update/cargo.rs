@@ -35,6 +35,33 @@ impl Handout {
         Ok(())
     }
 
+    /// Removes the root manifest's references to our packages that `tree` has moved or dropped, since cargo would refuse
+    /// the whole workspace. Only a manifest with a conflict still has any.
+    pub(super) fn forget_old_packages(&self, tree: &Files, changes: &mut Changes) -> Result<()> {
+        let Found::File(theirs) = self.folder.find(ROOT)? else { return Ok(()) };
+        let Some(mut manifest) = parse(&theirs) else { return Ok(()) };
+        let is_gone = |folder: Option<&str>| {
+            let path = format!("{}/{ROOT}", folder.unwrap_or_default());
+            self.base.contains_key(&path) && !tree.contains_key(&path)
+        };
+        let before = manifest.to_string();
+        let Some(workspace) = manifest.get_mut("workspace").and_then(Item::as_table_mut) else {
+            return Ok(());
+        };
+        if let Some(members) = workspace.get_mut("members").and_then(Item::as_array_mut) {
+            members.retain(|member| !is_gone(member.as_str()));
+        }
+        if let Some(shared) = workspace.get_mut("dependencies").and_then(Item::as_table_mut) {
+            shared.retain(|_, entry| !is_gone(entry.get("path").and_then(Item::as_str)));
+        }
+        let after = manifest.to_string();
+        if after != before {
+            self.folder.write(ROOT, &with_line_ends_of(&theirs, after.as_bytes()))?;
+            changes.repaired.insert(ROOT.to_owned());
+        }
+        Ok(())
+    }
+
     /// Returns `tree`, plus the dependencies that it has dropped but that the user's code may use. `held` lists the
     /// source folders that the update leaves alone.
     pub(super) fn with_used_dependencies(&self, tree: &Files, held: &[String]) -> Result<Files> {

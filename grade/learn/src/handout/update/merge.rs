@@ -112,11 +112,15 @@ fn merge_tables(
             continue;
         }
         match (base, theirs.get_mut(key), ours) {
-            (Some(base), Some(theirs), Some(ours)) if ours.is_table_like() => merge_tables(
-                base.as_table_like()?,
-                theirs.as_table_like_mut()?,
-                ours.as_table_like()?,
-            )?,
+            (Some(base), Some(theirs), Some(ours))
+                if base.is_table_like() && ours.is_table_like() =>
+            {
+                merge_tables(
+                    base.as_table_like()?,
+                    theirs.as_table_like_mut()?,
+                    ours.as_table_like()?,
+                )?
+            }
             _ if present == meaning(base) => match ours {
                 Some(ours) => drop(theirs.insert(key, ours.clone())),
                 None => drop(theirs.remove(key)),

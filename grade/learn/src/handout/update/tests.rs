@@ -447,6 +447,22 @@ fn held_sources_keep_their_dependencies() {
 }
 
 #[test]
+fn a_manifest_with_a_conflict_follows_a_package_that_has_moved() {
+    let root = |level: u8, folder: &str| {
+        format!(
+            "level = {level}\n[workspace]\nmembers = [\"{folder}\"]\n\
+             [workspace.dependencies]\na = {{ path = '{folder}' }}\n"
+        )
+    };
+    let package = "package.name = 'a'\n";
+    let trial = Trial::new([("Cargo.toml", &root(1, "old")), ("old/Cargo.toml", package)]);
+    trial.write("Cargo.toml", root(2, "old"));
+    let said = trial.update([("Cargo.toml", &root(3, "new")), ("new/Cargo.toml", package)]);
+    assert!(said.contains("conflict  Cargo.toml"), "{said}");
+    assert_eq!(trial.read("Cargo.toml"), root(2, "new"));
+}
+
+#[test]
 fn a_module_in_a_folder_gets_no_second_file() {
     let trial = Trial::new([("a", "")]);
     trial.write("raft/src/extensions/mod.rs", "mine");
@@ -484,6 +500,12 @@ fn manifests_are_merged_by_their_keys() {
     assert_eq!(merge(base, &theirs, &format!("{base}{added}")), Some(format!("{theirs}{added}")));
     let above = base.replace("a.workspace", "b.workspace = true\na.workspace");
     assert_eq!(merge(base, &above, &format!("{base}{added}")), Some(above));
+
+    let detailed = "a = { version = '1' }\n";
+    assert_eq!(
+        merge("a = '1'\n", "a = '1'\nb = 2\n", detailed),
+        Some(format!("{detailed}b = 2\n"))
+    );
 
     assert_eq!(merge("a = 1\n", "a = 2\n", "a = 3\n"), None);
     assert_eq!(merge("a = 1\n", "a = 1 # mine\n", "b = 1\n"), None);
