@@ -119,7 +119,7 @@ fn merge_tables(
                     base.as_table_like()?,
                     theirs.as_table_like_mut()?,
                     ours.as_table_like()?,
-                )?
+                )?;
             }
             _ if present == meaning(base) => match ours {
                 Some(ours) => drop(theirs.insert(key, ours.clone())),
