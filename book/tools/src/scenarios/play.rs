@@ -23,7 +23,7 @@ pub(crate) fn play(scenario: &Scenario, seed: u64) -> Result<Option<(Run, String
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("LAB_")) {
         player.env_remove(name);
     }
-    player.args(["play", scenario.name]).current_dir(&folder);
+    player.args(["scenarios", "play", scenario.name]).current_dir(&folder);
     player.env("LAB_SEED", format!("{seed:#x}")).env("LAB_TRACE", "always").env("LAB_SHRINK", "no");
     player.env("RUST_BACKTRACE", "0"); // backtraces are slow
     player.stdout(Stdio::null()).stderr(Stdio::null());
