@@ -105,7 +105,9 @@ fn goes_to_other_students(then: &Then, now: &Now) -> bool {
         (Answer::Students(decided), _) => differs(&names(decided)),
         _ if !is_matched_by_name(then, now) => false,
         // The grader has asked for a `group` column, so the file may gain students.
-        (_, Holders::Uploader(uploader)) => !uploader.is_subset(&now.proposed),
+        (_, Holders::Uploader(uploader)) => {
+            uploader.is_empty() || !uploader.is_subset(&now.proposed)
+        }
         _ => differs(&now.proposed),
     }
 }

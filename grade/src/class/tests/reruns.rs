@@ -390,4 +390,5 @@ fn a_file_that_may_be_a_groups_can_gain_students_but_not_lose_its_uploader() {
     };
     assert!(!waits("Al,4101,al,team1\nBo,4102,bo,team1"));
     assert!(waits("Al,4109,al,\nBo,4102,bo,team1"));
+    assert!(waits("Bo,4102,bo,team1\nCy,4103,cy,team1"), "the uploader has left");
 }
