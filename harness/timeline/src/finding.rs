@@ -60,8 +60,6 @@ pub enum Act {
     Campaign,
     /// A server becomes leader.
     Elected,
-    /// A server steps down.
-    Stepdown,
     /// A server enters a new term.
     Term,
     /// A server accepts or rejects log entries.
