@@ -56,6 +56,7 @@ pub(crate) fn list(
         let points = points.get(&about.test).copied().unwrap_or_default();
         if points > 0.0 || test_names::is_graded(&about.test) {
             let mark = Mark {
+                fails_remembered_seed: false,
                 about,
                 points,
                 has_passed: false,

@@ -80,6 +80,7 @@ impl Scoring {
         Some(Mark {
             points,
             has_passed: outcome.status == Status::Passed,
+            fails_remembered_seed: false,
             forfeit: self.warning.forfeits.get(&about.test).cloned(),
             seconds: outcome.seconds_per_seed,
             violation: outcome.violation.clone(),

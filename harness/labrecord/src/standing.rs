@@ -19,12 +19,12 @@ impl Shares {
     }
 
     /// Formats a line such as `Points: 15 of 15 in 3A, 30 of 35 in 3B`. Returns an empty string if there are no parts.
-    fn line(&self, label: &str, ending: &str) -> String {
+    fn line(&self, beginning: &str, ending: &str) -> String {
         let parts = self.0.iter().map(|(part, (reached, all))| {
             format!("{} of {} in {part}", rounded(*reached), rounded(*all))
         });
         let parts: Vec<String> = parts.collect();
-        let line = format!("{label}: {}{ending}", parts.join(", "));
+        let line = format!("{beginning} {}{ending}", parts.join(", "));
         if parts.is_empty() { String::new() } else { wrap(&line, 2) + "\n" }
     }
 }
@@ -52,6 +52,8 @@ pub struct Scores {
     further: Shares,
     optional: Shares,
     points: Shares,
+    /// `true` if a test passes its default seeds, but fails a remembered one.
+    pub fails_remembered_seed: bool,
 }
 
 impl Scores {
@@ -77,9 +79,9 @@ impl Scores {
             return String::new();
         }
         let ending = if not_run > 0 { format!(" ({not_run} more not run)") } else { String::new() };
-        self.mits.line("MIT's tests passed", &ending)
-            + &self.further.line("Additional tests passed", "")
-            + &self.optional.line("Optional tests passed", "")
+        self.mits.line("MIT's tests passed:", &ending)
+            + &self.further.line("Additional tests passed:", "")
+            + &self.optional.line("Optional tests passed:", "")
     }
 
     /// Returns the `Points:` line, which includes a total if there are several parts.
@@ -90,7 +92,13 @@ impl Scores {
         let (earned, all) = (rounded(earned), rounded(all));
         let total =
             if shares.len() > 1 { format!(", {earned} of {all} in total") } else { String::new() };
-        self.points.line("Points", &total)
+        // The failure comes first, so that neither a reader nor a script takes the line for plain full marks.
+        let beginning = if self.fails_remembered_seed {
+            "Points: a remembered seed fails; the default seeds give"
+        } else {
+            "Points:"
+        };
+        self.points.line(beginning, &total)
     }
 }
 

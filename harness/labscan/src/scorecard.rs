@@ -14,7 +14,10 @@ pub struct Mark {
     pub about: About,
     /// The test's points in this course.
     pub points: f64,
+    /// `true` if the test passed its default seeds, which alone decide its points.
     pub has_passed: bool,
+    /// `true` if the test then failed a remembered seed.
+    pub fails_remembered_seed: bool,
     /// The reason why the test earns nothing even if it passes, or `None` if it can earn its points. The text completes
     /// a sentence that starts with "your work".
     pub forfeit: Option<String>,
@@ -45,7 +48,8 @@ pub fn scores<'a>(marks: impl IntoIterator<Item = &'a Mark>, course: &Course) ->
         } else {
             Group::Further
         };
-        scores.count(&mark.about.part, group, mark.has_passed);
+        scores.count(&mark.about.part, group, mark.has_passed && !mark.fails_remembered_seed);
+        scores.fails_remembered_seed |= mark.fails_remembered_seed;
         scores.award(&mark.about.part, mark.earned(), mark.points);
     }
     scores
@@ -150,8 +154,15 @@ mod tests {
         let mut record = labrecord::Record::new(&about, labrecord::Seed(1));
         record.warnings.push(format!("{}two votes. S1 voted twice", labrecord::SHOWN_BY_VIEW));
         let violation = ViewViolation::of(&record);
-        let mark =
-            Mark { about, points: 1.0, has_passed: true, forfeit: None, seconds: 0.0, violation };
+        let mark = Mark {
+            about,
+            points: 1.0,
+            has_passed: true,
+            fails_remembered_seed: false,
+            forfeit: None,
+            seconds: 0.0,
+            violation,
+        };
 
         let said = notes([&mark, &mark], &Rubric::default());
         assert_eq!(said.matches("costs no points: two votes\n").count(), 1, "{said}");
@@ -177,8 +188,15 @@ mod tests {
         ] {
             let [test, lab, part, title] = ["a_1A::t", "a", "1A", ""].map(str::to_owned);
             let about = About { test, lab, part, title, points: 1 };
-            let mark =
-                Mark { about, points: 1.0, has_passed, forfeit: None, seconds, violation: None };
+            let mark = Mark {
+                about,
+                points: 1.0,
+                has_passed,
+                fails_remembered_seed: false,
+                forfeit: None,
+                seconds,
+                violation: None,
+            };
             let said = notes([&mark], &Rubric::parse(policy).unwrap());
             assert!(
                 said.contains(expected) && said.is_empty() == expected.is_empty(),

@@ -15,6 +15,7 @@
 //! - [`worker`] implements the worker's side of the connection.
 //! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under
 //!   `cargo test`, the test chooses its own seeds and sends [events](event), which are combined into an [`outcome`].
+//! - [`remembered`] keeps the seeds that have failed, so that later commands run them too.
 //! - [`report`] formats a failure for the [`terminal`].
 //! - [`arguments`] parses a test binary's command line.
 //! - Out of scope: selecting and ordering tests (`labmain`, `grade`), and executing their runs (`labrun`).
@@ -33,6 +34,7 @@ pub mod loops;
 pub mod outcome;
 pub mod pinned;
 pub mod process;
+pub mod remembered;
 pub mod report;
 #[cfg_attr(unix, path = "process/unix.rs")]
 #[cfg_attr(windows, path = "process/windows.rs")]

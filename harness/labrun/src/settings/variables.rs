@@ -55,6 +55,7 @@ pub const VARIABLES: &[Variable] = &[
     text("LAB_LOG", "topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`"),
     text("LAB_LOG_FILE", "a file"),
     text("LAB_RECORDS", "a file"),
+    word("LAB_REMEMBER", &["yes", "no"]),
     text("LAB_REPLAY", "a file"),
     text("LAB_RUNS", "a number of seeds, 1 or more"),
     repeated(word("LAB_SCHEDULE", &["random", "pct", "pos"])),
