@@ -25,6 +25,15 @@ pub(crate) fn check(run: &Run) -> Result<(), String> {
         if let Some(peer) = ends.find(|peer| *peer >= run.peers.len()) {
             return Err(format!("a call names peer {peer}, but it has {}", run.peers.len()));
         }
+        if let Some(call) = run.calls.iter().find(|call| call.method >= run.methods.len()) {
+            let (method, all) = (call.method, run.methods.len());
+            return Err(format!("a call names method {method}, but it has {all}"));
+        }
+        let mut contents = legs(run).filter_map(|leg| leg.content);
+        if let Some(content) = contents.find(|content| *content >= run.contents.len()) {
+            let all = run.contents.len();
+            return Err(format!("a message names content {content}, but it has {all}"));
+        }
         if let Some(time) = times(run).find(|time| *time > MAX_TIME) {
             return Err(format!(
                 "it has the time {time}, but the limit is {MAX_TIME} microseconds"
@@ -42,14 +51,19 @@ fn servers(run: &Run) -> impl Iterator<Item = usize> {
         .chain(run.derived.iter().copied())
 }
 
+fn legs(run: &Run) -> impl Iterator<Item = &Leg> {
+    run.calls.iter().flat_map(|call| call.reply.iter().chain([&call.request]))
+}
+
 fn times(run: &Run) -> impl Iterator<Item = Micros> {
-    let legs = run.calls.iter().flat_map(|call| call.reply.iter().chain([&call.request]));
     let operations = run
         .operations
         .iter()
         .flat_map(|operation| [Some(operation.from), operation.to, operation.point]);
     (run.events.iter().map(|event| event.at))
-        .chain(legs.flat_map(|Leg { sent, arrived, .. }| arrived.iter().chain([sent])).copied())
+        .chain(
+            legs(run).flat_map(|Leg { sent, arrived, .. }| arrived.iter().chain([sent])).copied(),
+        )
         .chain(operations.flatten())
         .chain(run.elected.iter().map(|elected| elected.at))
         .chain(run.restarts.iter().map(|restart| restart.at))

@@ -29,12 +29,16 @@ fn refusal(input: &Path, output: &Path) -> String {
 #[test]
 fn numbers_that_no_run_has_are_refused() {
     let call = r#"{"from":0,"to":7,"method":0,"request":{"sent":0,"bytes":0}}"#;
+    let own_call = r#""peers":["S0"],"calls":[{"from":0,"to":0,"method":0,
+        "request":{"sent":0,"bytes":0,"content":3}}]"#;
     let group = r#"{"name":"G","run":{"servers":600}}"#;
     for (fields, why) in [
         (r#""servers":1000000000000"#.to_owned(), "more than 1000 servers"),
         (format!(r#""groups":[{group},{group}]"#), "more than 1000 servers"),
         (r#""events":[{"at":0,"server":5,"what":"started"}]"#.to_owned(), "names S5"),
         (format!(r#""peers":["S0"],"calls":[{call}]"#), "names peer 7"),
+        (own_call.to_owned(), "names method 0"),
+        (format!(r#""methods":["m"],{own_call}"#), "names content 3"),
         (format!(r#""end":{}"#, u64::MAX), "microseconds"),
         (format!(r#""end":"{}""#, "x".repeat(100_000)), "expected u64"),
     ] {
