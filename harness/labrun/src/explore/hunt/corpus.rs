@@ -118,7 +118,8 @@ impl Corpus {
                 format!("{}: cannot parse line {n}: {line}", file.display())
             })
         };
-        let inherited = (1..).zip(text.lines()).map(parse).collect::<Result<_, _>>()?;
+        let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
+        let inherited = lines.map(parse).collect::<Result<_, _>>()?;
         Ok(Corpus { inherited, ..Corpus::default() })
     }
 

@@ -95,7 +95,7 @@ impl FromStr for Input {
     type Err = ();
 
     fn from_str(line: &str) -> Result<Input, ()> {
-        let mut parts = line.split(", ");
+        let mut parts = line.split(',').map(str::trim);
         let seed = parts.next().and_then(|seed| seed.parse().ok()).ok_or(())?;
         let choices =
             parts.map(|part| part.parse().map(|ForcedChoice { point, choice }| (point, choice)));

@@ -59,6 +59,10 @@ fn a_hunt_continues_from_its_corpus() {
     try_for(8, &mut second);
     assert!(first.corpus.states()[0] > 8 && second.corpus.states() >= first.corpus.states());
 
+    fs::write(&file, "0x1, 2 crash \r\n \r\n0x2,3 lose\n\n").unwrap();
+    let inputs = ["0x1, 2 crash", "0x2, 3 lose"].map(|line| line.parse::<Input>().unwrap());
+    assert_eq!(Corpus::read(&file).unwrap().inherited, inputs);
+
     fs::write(&file, "0x1, 2 crash\n0x1, 2 explode\n").unwrap();
     assert!(Corpus::read(&file).is_err_and(|error| error.contains("cannot parse line 2")));
 }
