@@ -55,6 +55,16 @@ fn the_report_says_when_the_run_was_lost() {
     assert!(lost.contains("% to 100 %: a fault"), "{lost}");
 }
 
+#[test]
+fn a_search_for_the_trigger_says_if_it_finds_none() {
+    let output = fails(lab("self", "no coin"), &[("LAB_WHEN", "yes")], |cluster| {
+        cluster.sleep(Duration::from_secs(1));
+        lose_a_majority(cluster);
+    });
+    let lost = line(&output, "lost ");
+    assert!(lost.starts_with("unknown: the search found no single event"), "{lost}");
+}
+
 fn lose_a_majority(cluster: &Cluster) {
     cluster.disconnect(ServerId(0));
     cluster.disconnect(ServerId(2));

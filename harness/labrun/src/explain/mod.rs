@@ -124,6 +124,7 @@ impl TestCase {
             page = guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
         }
         record.conclude(stack);
+        when::admit_no_result(record, &options.settings, run);
         record.details.deeper.take_if(|_| record.does_not_repeat.is_some());
         let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         record.artefacts = artefacts::write(&self.name, seed, attachment.into_iter().chain(&page));

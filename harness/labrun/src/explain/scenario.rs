@@ -16,6 +16,6 @@ pub(super) fn steps(scenarios: &Track, record: &Record) -> Option<String> {
     let own =
         scenarios.markers.iter().filter(|step| (*from..to.unwrap_or(u64::MAX)).contains(&step.at));
     let steps: Vec<_> = own.map(|step| format!("  {}  {}", seconds(step.at), step.text)).collect();
-    let remark = "These steps can also expose a bug in another rule (raft/book/en/scenarios.md)";
+    let remark = "These steps can also expose a bug in another rule (see \"Directed scenarios\" in the book)";
     Some(format!("{what} in or after {label}. {remark}:\n{}", steps.join("\n")))
 }

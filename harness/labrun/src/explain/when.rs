@@ -2,14 +2,16 @@
 //! and counts how many continuations from each point fail in the same way. See [`labpage::risk`].
 
 use labpage::risk::{self, Sample};
-use labrecord::Seed;
 use labrecord::model::micros;
+use labrecord::{RunRecord, Seed};
 use labrt::sim::Fork;
 use labrt::time::Duration;
 use labsupervisor::worker;
 
 use crate::run::repeat::{Allowance, in_parallel, workers};
 use crate::run::{Run, RunOptions, TestCase};
+use crate::settings::variables::is_set;
+use crate::settings::{Settings, Timelines};
 
 /// The number of forks in one sample. A sample forks the run at one point in time, to estimate the failure rate from
 /// that point on.
@@ -33,6 +35,23 @@ pub(crate) fn has_moment(samples: &[Sample]) -> bool {
 /// Returns `true` if the analysis applies to this run, and `budget` is enough for it.
 pub(crate) fn is_feasible(run: &Run, budget: Duration) -> bool {
     run.is_worth_analysing() && Allowance::of(budget).affords(FEWEST, run)
+}
+
+/// Makes the report say so if the user has asked for this analysis, and it has found nothing.
+pub(crate) fn admit_no_result(record: &mut RunRecord, settings: &Settings, run: &Run) {
+    let Some(budget) = settings.when.filter(|_| run.failure.is_some() && is_set("LAB_WHEN")) else {
+        return;
+    };
+    let why = if !run.is_worth_analysing() || record.does_not_repeat.is_some() {
+        "the search does not apply to this kind of failure"
+    } else if settings.timelines == Timelines::Never {
+        "the search needs the timeline, which LAB_TRACE turns off"
+    } else if is_feasible(run, budget) {
+        "the search found no single event that made this failure likely"
+    } else {
+        "this run is too long for the search. Set LAB_WHEN to more seconds"
+    };
+    record.lost.get_or_insert_with(|| format!("unknown: {why}"));
 }
 
 /// Estimates, for several times in a failed run, how likely the failure is from that time on. Takes as many samples as
