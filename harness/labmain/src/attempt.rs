@@ -32,6 +32,17 @@ pub(crate) struct Supervisor<'a> {
     pub(crate) stop: &'a AtomicBool,
 }
 
+/// What a worker is asked to do.
+#[derive(Clone, Copy)]
+pub(crate) enum Task {
+    /// Run the test as the user has requested.
+    Requested,
+    /// Run the test on a remembered seed, as that seed's `rerun` command would.
+    Remembered(Seed),
+    /// Rerun a seed that has just failed, and explain the failure.
+    Explain(Seed),
+}
+
 /// Where a worker's output and messages are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Audience {
@@ -43,10 +54,10 @@ enum Audience {
 }
 
 impl Supervisor<'_> {
-    /// Runs a test on its seeds. Returns `None` if it was interrupted before reaching a verdict.
-    pub(crate) fn verdict(&self, test: &str) -> io::Result<Option<Outcome>> {
+    /// Runs a test. Returns `None` if it was interrupted before reaching a verdict.
+    pub(crate) fn verdict(&self, test: &str, task: Task) -> io::Result<Option<Outcome>> {
         let mut watch = Watch::new(Some(&self.loops));
-        let Some(mut first) = self.attempt(test, None, &mut watch, Audience::User)? else {
+        let Some(mut first) = self.attempt(test, task, &mut watch, Audience::User)? else {
             return Ok(None);
         };
         let is_in_doubt = match &first.failed {
@@ -63,7 +74,7 @@ impl Supervisor<'_> {
             return Ok(Some(first));
         }
 
-        let Some(second) = self.attempt(test, None, &mut watch, Audience::Report)? else {
+        let Some(second) = self.attempt(test, task, &mut watch, Audience::Report)? else {
             return Ok(None);
         };
         let lost = first.failed.as_mut().filter(|failed| failed.record.verdict == Verdict::Missing);
@@ -102,8 +113,8 @@ impl Supervisor<'_> {
     /// output of the run that the new report describes.
     pub(crate) fn explain(&self, test: &str, failed: &mut Failed, printed: &mut String) {
         let Some(Pending::Explanation(warning)) = failed.pending.take() else { return };
-        let seed = Some(failed.record.seed);
-        let cause = match self.attempt(test, seed, &mut Watch::new(None), Audience::Report) {
+        let task = Task::Explain(failed.record.seed);
+        let cause = match self.attempt(test, task, &mut Watch::new(None), Audience::Report) {
             Ok(None) => return,
             Err(error) => error.to_string(),
             Ok(Some(again)) => match again.failed {
@@ -130,11 +141,11 @@ impl Supervisor<'_> {
     fn attempt(
         &self,
         test: &str,
-        seed: Option<Seed>,
+        task: Task,
         watch: &mut Watch,
         audience: Audience,
     ) -> io::Result<Option<Outcome>> {
-        let Some((mut outcome, end, how)) = self.run_worker(test, seed, watch, audience)? else {
+        let Some((mut outcome, end, how)) = self.run_worker(test, task, watch, audience)? else {
             return Ok(None);
         };
         // The cause of an abort appears only in the worker's output. If the output was not captured, rerun the seed
@@ -145,12 +156,12 @@ impl Supervisor<'_> {
             && !end.is_from_outside()
             && let Some(Running { seed, is_open_ended: false, .. }) = outcome.running
             && let Some((again, same_end, _)) =
-                self.run_worker(test, Some(seed), watch, Audience::Report)?
+                self.run_worker(test, Task::Explain(seed), watch, Audience::Report)?
             && same_end == end
         {
             outcome.printed = again.printed;
         }
-        self.settle(&mut outcome, &end, &how)?;
+        self.settle(&mut outcome, task, &end, &how)?;
         if is_unread && outcome.failed.is_some() {
             outcome.printed.clear();
         }
@@ -162,7 +173,7 @@ impl Supervisor<'_> {
     fn run_worker(
         &self,
         test: &str,
-        seed: Option<Seed>,
+        task: Task,
         watch: &mut Watch,
         audience: Audience,
     ) -> io::Result<Option<(Outcome, End, String)>> {
@@ -173,6 +184,15 @@ impl Supervisor<'_> {
         // test do not inherit it.
         command.arg("LAB_SUPERVISOR=session").envs(arguments::variables()).env_remove(PASSED_ON);
         watch.prepare(&mut command);
+        let mut seeds = Vec::new();
+        match task {
+            Task::Requested => {}
+            // Scripts compute points from the records, so only the requested seeds get one.
+            Task::Remembered(seed) => {
+                command.env("LAB_SEED", seed.to_string()).env_remove("LAB_RECORDS");
+            }
+            Task::Explain(seed) => seeds.push(seed),
+        }
 
         let mut session = self.session.clone();
         if audience == Audience::Report {
@@ -180,7 +200,7 @@ impl Supervisor<'_> {
             command.env_remove(Order::PATIENCE_MS);
         }
         let print = if session.is_captured { PRINT_KEPT } else { 0 };
-        let job = Job::new(Vec::from_iter(seed), Some(session))?;
+        let job = Job::new(seeds, Some(session))?;
         let limits = Limits { wall: LONGEST_SEED, print, stop: self.stop };
         let mut worker = Worker::start(command, slice::from_ref(&outcome.name), &job, &limits)
             .map_err(|error| io_error("start", &self.program, &error))?;
@@ -210,13 +230,13 @@ impl Supervisor<'_> {
     }
 
     /// Determines a test's verdict from the way its process ended.
-    fn settle(&self, outcome: &mut Outcome, end: &End, how: &str) -> io::Result<()> {
+    fn settle(&self, outcome: &mut Outcome, task: Task, end: &End, how: &str) -> io::Result<()> {
         let has_code =
             |code: u8| matches!(end, End::Ended(status) if status.code() == Some(code.into()));
         let culprit = if end.is_from_outside() { Culprit::Environment } else { Culprit::Solution };
         if let Some(death) = outcome.death(how, culprit) {
             outcome.lacks_verdict = culprit == Culprit::Environment;
-            if let Some(file) = self.records {
+            if let Some(file) = self.records.filter(|_| !matches!(task, Task::Remembered(_))) {
                 death.record.append_to(file).map_err(|error| io_error("write", file, &error))?;
             }
             outcome.failed = Some(death);

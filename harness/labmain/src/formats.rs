@@ -94,7 +94,7 @@ pub(crate) fn verdict(outcome: &Outcome, is_optional: bool, arguments: &Argument
 
 /// Formats a test's result line, such as `test NAME ... ok`.
 fn line(
-    Outcome { name, status, failed, took, .. }: &Outcome,
+    Outcome { name, status, failed, took, fails_remembered_seed, .. }: &Outcome,
     is_optional: bool,
     arguments: &Arguments,
 ) -> String {
@@ -102,7 +102,8 @@ fn line(
         (Status::Ignored(reason), _) if !reason.is_empty() => format!(", {reason}"),
         (_, Some(failed)) if arguments.format != Format::Pretty => {
             let title = failed.record.report.as_ref().map_or("", |report| &report.title);
-            format!(": {title} ({})", failed.which)
+            let origin = if *fails_remembered_seed { ", remembered" } else { "" };
+            format!(": {title} ({}{origin})", failed.which)
         }
         _ => String::new(),
     };

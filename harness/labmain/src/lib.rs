@@ -17,7 +17,7 @@
 //!   that cannot run because their attribute requires libtest.
 //! - `dispatch` forwards filters to other test binaries: those of other labs, and unit tests.
 //! - `session.rs` orders the tests, using `history.rs`, and runs them. `attempt.rs` supervises each test's worker.
-//!   `statics.rs` decides whether a worker may run several seeds at once.
+//!   `recheck.rs` adds the seeds that have failed before. `statics.rs` decides whether a worker may run several seeds at once.
 //! - `formats.rs` prints results in libtest's formats, and `summary` prints the failure report.
 //! - `scoring.rs` computes the score from the source scan and the rubric, which `course.rs` reads.
 //! - Out of scope: process management (`labsupervisor`) and everything that happens inside a test (`labrun`).
@@ -32,6 +32,7 @@ mod exit;
 mod formats;
 mod functions;
 mod history;
+mod recheck;
 mod scoring;
 mod session;
 mod statics;

@@ -1,11 +1,11 @@
 //! Scores this binary's tests according to the course's rubric and the source scan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use labrecord::About;
+use labrecord::{About, words, wrap};
 use labrun::variables::{VARIABLES, is_set};
 use labscan::course::Course;
 use labscan::manifest::Lab;
@@ -30,6 +30,8 @@ pub(crate) struct Scoring {
     /// The points for each graded test according to the rubric, keyed by test name. `None` if the rubric does not
     /// change any points, in which case each test is worth what its source declares.
     points: Option<BTreeMap<String, f64>>,
+    /// The tests without which their part has no score, whether or not they are selected.
+    needed: Vec<About>,
 }
 
 impl Scoring {
@@ -43,25 +45,27 @@ impl Scoring {
 
         let mut selected: Vec<About> =
             tests.iter().filter_map(|test| by_name(test.name())).collect();
-        let mut points = None;
+        let (mut points, mut needed) = (None, graded_by_name());
         if course.rubric.changes_points() {
             // Describe every test, including those that were filtered out, because a part's points are divided among
             // all its tests.
             selected = describe(binary)?;
-            points = Some(course.points(host, &selected));
+            let points = points.insert(course.points(host, &selected));
+            needed.clone_from(&selected);
+            needed.retain(|about| points.get(&about.test).is_some_and(|points| *points > 0.0));
             selected.retain(|about| tests.iter().any(|test| test.name() == about.test));
         }
         let program = env::current_exe().ok();
         let seeds_hashers = labrt::sim::can_seed_std_hashers();
         let cache = program.as_deref().map(|program| labscan::Cache { program, seeds_hashers });
         let warning = labscan::warning(&course, host, &selected, cache);
-        Ok(Scoring { course, warning, points })
+        Ok(Scoring { course, warning, points, needed })
     }
 
     /// Creates a `Scoring` that uses the points declared in each test's source, ignoring the rubric and the scan.
     pub(crate) fn plain(course: Course) -> Scoring {
         let course = Course { rubric: Rubric::default(), ..course };
-        Scoring { course, warning: Warning::default(), points: None }
+        Scoring { course, warning: Warning::default(), points: None, needed: graded_by_name() }
     }
 
     fn mark(&self, outcome: &Outcome) -> Option<Mark> {
@@ -79,8 +83,8 @@ impl Scoring {
         };
         Some(Mark {
             points,
-            has_passed: outcome.status == Status::Passed,
-            fails_remembered_seed: false,
+            has_passed: outcome.status == Status::Passed || outcome.fails_remembered_seed,
+            fails_remembered_seed: outcome.fails_remembered_seed,
             forfeit: self.warning.forfeits.get(&about.test).cloned(),
             seconds: outcome.seconds_per_seed,
             violation: outcome.violation.clone(),
@@ -116,7 +120,31 @@ impl Scoring {
         let not_run = self.course.mit_tests().into_iter().filter(was_left_out).count();
         let counts = if is_alone { String::new() } else { scores.tests(not_run) };
         let caveats = fit(&self.warning.caveats.iter().cloned().collect::<String>());
-        counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &scores.points()
+        let last_line = self.why_no_score(outcomes, &marks).unwrap_or_else(|| scores.points());
+        counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &last_line
+    }
+
+    /// Returns a line that says what was run, if that was not every test of its parts on the default seeds.
+    fn why_no_score(&self, outcomes: &[Outcome], marks: &[Mark]) -> Option<String> {
+        let graded = marks.iter().filter(|mark| mark.points > 0.0 || mark.is_optional());
+        let parts: BTreeSet<&str> = graded.clone().map(|mark| &*mark.about.part).collect();
+        let is_missing = |test: &&About| {
+            parts.contains(&*test.part) && outcomes.iter().all(|outcome| outcome.name != test.test)
+        };
+        let (ran, missing) = (graded.count(), self.needed.iter().filter(is_missing).count());
+        let other_runs = outcomes.iter().find_map(|outcome| {
+            outcome.other_runs.as_ref().filter(|_| self.points_of(outcome).1 > 0.0)
+        });
+        if missing == 0 && other_runs.is_none() {
+            return None;
+        }
+        let share = if missing > 0 {
+            format!("{ran} of the {} tests of ", ran + missing)
+        } else {
+            String::new()
+        };
+        let how = other_runs.map(|phrase| format!(" {phrase}")).unwrap_or_default();
+        Some(wrap(&format!("No score: ran {share}{}{how}", words::list(parts)), 2) + "\n")
     }
 }
 
@@ -134,6 +162,12 @@ fn by_name(test: &str) -> Option<About> {
     let (lab, part) = test_names::crate_and_part(test)?;
     let [test, lab, part, title] = [test, lab, part, ""].map(str::to_owned);
     Some(About { test, lab, part, title, points: 0 })
+}
+
+/// Returns the tests that are named after a part, except ignored ones.
+fn graded_by_name() -> Vec<About> {
+    let tests = functions::all().into_iter().filter(|test| test.ignored.is_none());
+    tests.filter_map(|test| by_name(test.name())).collect()
 }
 
 /// Asks a worker to describe every test to which a grading policy can assign points.

@@ -21,6 +21,7 @@ use crate::attempt::Supervisor;
 use crate::course::read_labs;
 use crate::exit::{Conclusion, Result};
 use crate::functions::TestFn;
+use crate::recheck::Recheck;
 use crate::scoring::Scoring;
 use crate::{dispatch, formats, history, statics, summary};
 
@@ -104,6 +105,7 @@ pub(crate) fn run(
     let slots = if is_in_process || labrun::runs_alone(settings) { 1 } else { arguments.threads };
     let mut schedule = Schedule {
         supervisor: &supervisor,
+        recheck: &Recheck::new(settings),
         scoring: &scoring,
         arguments,
         is_in_process,
@@ -123,6 +125,9 @@ pub(crate) fn run(
     if is_in_process {
         // Each test has printed its own report and points.
         terminal::err(&terminal::fit(&scoring.warning.text));
+        if tests.iter().any(|test| !labrun::remembered().seeds(test.name()).is_empty()) {
+            terminal::err("note: remembered seeds are not run in a single process\n");
+        }
     } else {
         summary::print(
             &mut outcomes,
@@ -168,6 +173,7 @@ fn in_order(
 
 struct Schedule<'a> {
     supervisor: &'a Supervisor<'a>,
+    recheck: &'a Recheck,
     scoring: &'a Scoring,
     arguments: &'a Arguments,
     is_in_process: bool,
@@ -181,11 +187,11 @@ struct Schedule<'a> {
 impl Schedule<'_> {
     /// Runs up to `slots` tests at a time, and prints each verdict as it arrives.
     fn run(&mut self, slots: usize) -> io::Result<()> {
-        let Schedule { supervisor, arguments, is_in_process, .. } = *self;
+        let Schedule { supervisor, recheck, arguments, is_in_process, .. } = *self;
         let verdict = move |test: &TestFn| {
             let status = match test.why_ignored(arguments) {
                 Some(reason) => Status::Ignored(reason.to_owned()),
-                None if !is_in_process => return supervisor.verdict(test.name()),
+                None if !is_in_process => return recheck.verdict(supervisor, test.name()),
                 None if test.call() => Status::Passed,
                 None => Status::Failed,
             };

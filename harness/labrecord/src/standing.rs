@@ -84,6 +84,13 @@ impl Scores {
             + &self.optional.line("Optional tests passed:", "")
     }
 
+    /// Returns a running total, which must not look like a part's score. `other_runs` says how the tests were run, unless
+    /// that was on their default seeds.
+    pub fn so_far(&self, other_runs: Option<&str>) -> String {
+        let how = other_runs.map(|phrase| format!(" {phrase}")).unwrap_or_default();
+        self.points.line(&format!("The tests run so far{how} earn"), "")
+    }
+
     /// Returns the `Points:` line, which includes a total if there are several parts.
     pub fn points(&self) -> String {
         let shares = &self.points.0;
@@ -182,6 +189,14 @@ mod tests {
         let records: Vec<&RunRecord> = records.iter().rev().collect();
         let failures = failures_in_order(&records, &|test| test.contains("mit"));
         failures.iter().map(|record| record.test.clone()).collect()
+    }
+
+    #[test]
+    fn several_parts_have_a_total() {
+        let mut scores = Scores::default();
+        scores.award("3A", 4.0, 4.0);
+        scores.award("3B", 0.0, 1.0);
+        assert_eq!(scores.points(), "Points: 4 of 4 in 3A, 0 of 1 in 3B, 4 of 5 in total\n");
     }
 
     #[test]

@@ -58,14 +58,16 @@ pub use kit::Kit;
 pub use lablog::Topics;
 pub use labrecord::{About, Passes, Record, Report, RunRecord, Seed};
 #[doc(hidden)]
-pub use output::artefacts::{folder as artefact_folder, profile_of as profile_folder, workspace};
+pub use output::artefacts::{
+    folder as artefact_folder, profile_of as profile_folder, remembered, workspace,
+};
 #[doc(hidden)]
 pub use output::log;
 #[doc(hidden)]
 pub use replay::Replay;
 pub use run::tally::{FailedSeed, Tally};
 #[doc(hidden)]
-pub use run::{name::name_of_test, seeds::answer_supervisor};
+pub use run::{name::name_of_test, rerun::is_release, seeds::answer_supervisor};
 pub use settings::{LogSettings, Seeds, Settings, Timelines};
 #[doc(hidden)]
 pub use settings::{runs_alone, variables};

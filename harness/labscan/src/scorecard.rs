@@ -31,6 +31,10 @@ impl Mark {
         if self.has_passed && self.forfeit.is_none() { self.points } else { 0.0 }
     }
 
+    fn passes_all_seeds(&self) -> bool {
+        self.has_passed && !self.fails_remembered_seed
+    }
+
     /// Returns `true` if the test is worth points by default, but not in this course.
     pub fn is_optional(&self) -> bool {
         self.about.points > 0 && self.points <= 0.0
@@ -48,7 +52,7 @@ pub fn scores<'a>(marks: impl IntoIterator<Item = &'a Mark>, course: &Course) ->
         } else {
             Group::Further
         };
-        scores.count(&mark.about.part, group, mark.has_passed && !mark.fails_remembered_seed);
+        scores.count(&mark.about.part, group, mark.passes_all_seeds());
         scores.fails_remembered_seed |= mark.fails_remembered_seed;
         scores.award(&mark.about.part, mark.earned(), mark.points);
     }
@@ -59,10 +63,11 @@ pub fn scores<'a>(marks: impl IntoIterator<Item = &'a Mark>, course: &Course) ->
 pub fn notes<'a>(marks: impl IntoIterator<Item = &'a Mark>, rubric: &Rubric) -> String {
     let (graded, ungraded): (Vec<&Mark>, Vec<&Mark>) =
         marks.into_iter().partition(|mark| mark.points > 0.0);
-    let mut failed = graded.iter().filter(|mark| !mark.has_passed).peekable();
+    let mut failed = graded.iter().filter(|mark| !mark.has_passed);
     let mut notes = Vec::new();
 
-    if failed.peek().is_none() && ungraded.iter().any(|test| test.is_optional() && !test.has_passed)
+    if graded.iter().all(|mark| mark.passes_all_seeds())
+        && ungraded.iter().any(|test| test.is_optional() && !test.has_passed)
     {
         let advice = if rubric.graded == Graded::Mit { " LAB_TESTS=mit skips them." } else { "" };
         notes.push(format!("Only optional tests fail, and they cost no points.{advice}"));
@@ -95,7 +100,7 @@ fn violation(marks: &[&Mark]) -> Option<String> {
     let warning = format!(
         "WARNING: view() shows a safety violation in a passing run, which costs no points: {title}"
     );
-    if marks.iter().all(|mark| mark.has_passed) {
+    if marks.iter().all(|mark| mark.passes_all_seeds()) {
         return Some(format!("{}\n{}\n", wrap(&warning, 2), command_line("rerun", rerun)));
     }
     // Another test has failed. Keep this warning short, so that it does not push that test's report and `rerun` line

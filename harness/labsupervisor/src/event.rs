@@ -64,6 +64,8 @@ pub struct Session {
 pub enum Event {
     /// A scenario has started. The record only describes the test, and has no results.
     Began(Box<RunRecord>),
+    /// The scenario's runs do not include its default ones. Contains a phrase that says what they are.
+    OtherRuns(String),
     /// The solution is about to run on this seed.
     Seed(Running),
     /// The scenario passed on all seeds. Contains the result line to print, and the names of its columns.

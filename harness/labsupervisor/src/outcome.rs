@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use labrecord::{Report, RunRecord, Verdict, ViewViolation, words, wrap};
+use labrecord::{Report, RunRecord, Seed, Verdict, ViewViolation, words, wrap};
 
 use crate::event::{Event, Failed, Remark, Running};
 use crate::{abort, terminal};
@@ -26,6 +26,12 @@ pub struct Outcome {
     pub about: Option<RunRecord>,
     /// The run that is in progress, if any.
     pub running: Option<Running>,
+    /// The seeds that have been started, except those of hunts and explorations, which do not stand for one run.
+    pub seeds: Vec<Seed>,
+    /// How the test was run, such as `on seed 0x5eed`, unless its runs include the default ones.
+    pub other_runs: Option<String>,
+    /// `true` if the test passed the requested seeds, and then failed a remembered one.
+    pub fails_remembered_seed: bool,
     /// The result lines of the scenarios that passed, one per scenario, including their measurements.
     pub passes: String,
     /// The names of the columns in `passes`.
@@ -63,7 +69,11 @@ impl Outcome {
         }
         match event {
             Event::Began(about) => (self.about, self.failed) = (Some(*about), None),
-            Event::Seed(running) => self.running = Some(running),
+            Event::OtherRuns(phrase) => self.other_runs = Some(phrase),
+            Event::Seed(running) => {
+                self.seeds.extend((!running.is_open_ended).then_some(running.seed));
+                self.running = Some(running);
+            }
             Event::Passed { line, header } => {
                 self.passes += &line;
                 self.header = header;

@@ -78,7 +78,7 @@ impl Terminal {
                 screen.has(words);
                 return screen;
             }
-            if screen.count("]$") + screen.count("^C") + screen.count("Points:") > 0 {
+            if ["]$", "^C", "Points:", "No score:"].iter().any(|end| screen.count(end) > 0) {
                 deadline = deadline.min(Instant::now() + Duration::from_secs(30));
             }
             thread::sleep(Duration::from_millis(100));

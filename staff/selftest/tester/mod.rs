@@ -18,6 +18,7 @@ mod pauses;
 mod premises;
 mod records;
 mod regressions;
+mod remembered;
 mod replays;
 mod reports;
 mod screen;

@@ -68,18 +68,22 @@ fn record() -> Value {
 }
 
 #[test]
-fn points_follow_the_last_test() {
-    let mut tests = crate::child::GRADED.command();
-    tests.env("LAB_RUNS", "1").args([
-        "3A::re_election",
-        "3A::many_elections",
-        "late_replies_cause",
-    ]);
-    let printed = String::from_utf8(tests.output().unwrap().stderr).unwrap();
-    assert!(
-        printed.ends_with("\nPoints: 4 of 4 in 3A, 1 of 1 in 3B, 5 of 5 in total\n"),
-        "{printed}"
-    );
+fn only_whole_parts_on_their_default_seeds_get_a_score() {
+    for (arguments, last_line) in [
+        ("3A", "Points: 15 of 15 in 3A"),
+        ("3A LAB_RUNS=1", "No score: ran 3A on 1 of 10 seeds"),
+        ("3A LAB_SEED=1 LAB_VIEW=no", "No score: ran 3A on seed 0x1, with LAB_VIEW=no"),
+        ("3A::initial_election", "No score: ran 1 of the 11 tests of 3A"),
+        (
+            "3A::initial_election LAB_RUNS=1 --force-run-in-process",
+            "The tests run so far on 1 of 10 seeds earn 2 of 2 in 3A",
+        ),
+    ] {
+        let mut tests = crate::child::GRADED.command();
+        tests.args(arguments.split(' ')).env("LAB_REMEMBER", "no");
+        let printed = String::from_utf8(tests.output().unwrap().stderr).unwrap();
+        assert_eq!(printed.lines().last(), Some(last_line), "{printed}");
+    }
 }
 
 #[test]

@@ -183,7 +183,7 @@ fn mits_tests_are_counted_separately() {
     let scores = "\
 MIT's tests passed: 2 of 2 in 3A (1 more not run)
 Additional tests passed: 1 of 1 in 3A
-Points: 5 of 5 in 3A
+No score: ran 3 of the 11 tests of 3A on 1 of 10 seeds
 ";
     assert!(text.ends_with(scores), "{text}");
     assert_eq!(text.matches("... Passed --").count(), 3, "{text}");

@@ -55,12 +55,13 @@ pub fn emptied(folder: PathBuf) -> PathBuf {
 }
 
 /// Returns a command that inherits none of the `LAB_` variables of this process, nor the short timeout that its supervisor
-/// would retry.
+/// would retry. It remembers no seeds, because many tests fail on purpose.
 pub fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_remove("SUPERVISOR_PATIENCE_MS");
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("LAB_")) {
         command.env_remove(name);
     }
+    command.env("LAB_REMEMBER", "no");
     command
 }

@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 
 use labrecord::Seed;
 use labrt::place::with_slashes;
+use labsupervisor::remembered::{self, Remembered, stem};
 use labworld::report::Attachment;
 
+use crate::settings::variables::Values;
 use crate::settings::{Seeds, Settings, Timelines};
 
 /// Writes a run's attachments. Returns a map from each kind of attachment to its path.
@@ -30,28 +32,21 @@ pub(crate) fn replay(test: &str, seed: Seed, contents: &str) -> String {
     write_one(test, seed, "replay", contents)
 }
 
-/// Removes the stale timeline and history files of a test that has now passed. With `LAB_SEED`, only that seed's files
-/// are removed. Replay files are kept, because they are used to verify a fix.
+/// Removes the stale timelines and histories of a test that has now passed. With `LAB_SEED`, only that seed's are removed.
 pub(crate) fn remove_pages(test: &str, settings: &Settings) {
     if settings.timelines == Timelines::Always || settings.supervised {
         return;
     }
-    let start = match settings.seeds {
-        Seeds::One(seed) => format!("{}-{seed}.", stem(test)),
-        Seeds::Derived(_) => format!("{}-0x", stem(test)),
+    let only = match settings.seeds {
+        Seeds::One(seed) => Some(seed),
+        Seeds::Derived(_) => None,
     };
-    for entry in fs::read_dir(folder()).into_iter().flatten().flatten() {
-        let path = entry.path();
-        let is_page = path.extension().is_some_and(|ending| ending == "html" || ending == "txt");
-        if is_page && entry.file_name().to_string_lossy().starts_with(&start) {
-            // A leftover file is harmless.
-            let _ = fs::remove_file(path);
-        }
-    }
+    remembered::remove_pages(&folder(), test, only);
 }
 
-fn stem(test: &str) -> String {
-    test.replace("::", ".")
+/// Returns the remembered seeds of this test binary, for the variables that are set.
+pub fn remembered() -> Remembered {
+    Remembered::new(&folder(), Values::from_env().into_pairs())
 }
 
 fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {

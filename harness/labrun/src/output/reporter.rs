@@ -109,7 +109,7 @@ fn print(outcome: &mut Outcome) {
     let (earned, worth) = worker::points(outcome);
     if let Some(about) = outcome.about.as_ref().filter(|_| worth > 0.0) {
         scores.award(&about.part, earned, worth);
-        terminal::err(&format!("{} so far\n", scores.points().trim_end()));
+        terminal::err(&scores.so_far(outcome.other_runs.as_deref()));
     }
 
     let Some(failed) = &outcome.failed else { return };

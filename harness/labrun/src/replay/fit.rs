@@ -14,23 +14,37 @@ use super::former_names::is_same_failure;
 use super::{Line, Replay, choice_notes, holds_at_any_pace, lines, notes};
 use crate::run::Run;
 
+/// How a replayed run compares with its replay file.
+pub(crate) struct Review {
+    /// Warnings, if the run did not end as the file describes.
+    pub(crate) remarks: Vec<String>,
+    /// `false` if the run did not fail, but may just have missed the situation in the file.
+    pub(crate) is_conclusive: bool,
+}
+
 impl Replay {
-    /// Compares a replayed run with its replay file, whose contents are `text`. Returns warnings if the run did not end
-    /// as the file describes.
+    /// Compares a replayed run with its replay file, whose contents are `text`.
     ///
     /// A replay file may omit steps that the scenario relies on. If that alone could explain the run's failure, this
     /// also clears the failure.
-    pub(crate) fn review(&self, text: &str, run: &mut Run) -> Vec<String> {
+    pub(crate) fn review(&self, text: &str, run: &mut Run) -> Review {
         let void = run.failure.take_if(|failure| self.causes(failure)).map(|failure| {
             run.signature = None;
             format!(
                 "the scenario ended early ({}). This is not a failure, because the replay file \
-                 omits steps that the scenario relies on; LAB_SEED={} runs the full scenario",
-                failure.title, self.seed
+                 omits steps that the scenario relies on",
+                failure.title
             )
         });
         let failure = run.failure.as_ref().map(|failure| failure.title.as_str());
-        self.remark(text, &run.happened, failure).into_iter().chain(void).collect()
+        if failure.is_some_and(|title| is_same_failure(&self.fails, title)) {
+            return Review { remarks: Vec::new(), is_conclusive: true };
+        }
+        let listed: Vec<Listed> = lines(text).filter_map(|line| Listed::of(&line)).collect();
+        let mismatch = mismatch(&listed, &run.happened);
+        let is_conclusive = failure.is_some() || mismatch.is_none() && void.is_none();
+        let remark = mismatch.or_else(|| self.absence(&listed));
+        Review { remarks: remark.into_iter().chain(void).collect(), is_conclusive }
     }
 
     /// Returns `true` if replaying this file could cause `failure` even with correct servers.
@@ -55,30 +69,8 @@ impl Replay {
             && !is_same_failure(&self.fails, &failure.title)
     }
 
-    fn remark(&self, text: &str, run: &Happened, failure: Option<&str>) -> Option<String> {
-        if failure.is_some_and(|title| is_same_failure(&self.fails, title)) {
-            return None;
-        }
-        let happened = [
-            notes(&run.faults),
-            notes(&run.commands),
-            notes(&run.messages),
-            choice_notes(&run.points),
-        ];
-        let happened: BTreeMap<String, String> = happened.into_iter().flatten().collect();
-        let listed: Vec<Listed> = lines(text).filter_map(|line| Listed::of(&line)).collect();
-
-        let differences = listed.iter().filter_map(|event| event.difference(&happened));
-        let differences: Vec<String> = differences.collect();
-        if let Some(first) = differences.first() {
-            return Some(format!(
-                "the replay file no longer matches this run: {first} ({} of its {} events \
-                 differ). The test or your code has changed, so this run cannot show whether the \
-                 failure is fixed; try many seeds with LAB_RUNS",
-                differences.len(),
-                listed.len(),
-            ));
-        }
+    /// Says that the file's failure did not recur, if it names one.
+    fn absence(&self, listed: &[Listed]) -> Option<String> {
         if self.fails.is_empty() {
             return None;
         }
@@ -90,6 +82,22 @@ impl Replay {
         };
         Some(format!("the failure in the file ({}) did not recur, {events}", self.fails))
     }
+}
+
+/// Describes how a run differs from the listed events, or returns `None` if it matches them.
+fn mismatch(listed: &[Listed], run: &Happened) -> Option<String> {
+    let happened =
+        [notes(&run.faults), notes(&run.commands), notes(&run.messages), choice_notes(&run.points)];
+    let happened: BTreeMap<String, String> = happened.into_iter().flatten().collect();
+    let differences = listed.iter().filter_map(|event| event.difference(&happened));
+    let differences: Vec<String> = differences.collect();
+    Some(format!(
+        "the replay file no longer matches this run: {} ({} of its {} events differ). The test, \
+         the file or your code has changed",
+        differences.first()?,
+        differences.len(),
+        listed.len(),
+    ))
 }
 
 /// A fault, command, message or choice that a file lists.

@@ -44,6 +44,7 @@ use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
 
+pub(crate) use self::fit::Review;
 use crate::run::RunOptions;
 use crate::settings::Settings;
 

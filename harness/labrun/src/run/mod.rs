@@ -9,7 +9,7 @@ mod logged;
 mod lookahead;
 pub(crate) mod name;
 pub(crate) mod repeat;
-mod rerun;
+pub(crate) mod rerun;
 pub(crate) mod seeds;
 mod spec;
 pub(crate) mod tally;

@@ -68,7 +68,7 @@ fn this_program() -> String {
 }
 
 /// Returns `true` if this is a release build, which checks neither overflows nor debug assertions.
-fn is_release() -> bool {
+pub fn is_release() -> bool {
     let program = env::current_exe().unwrap_or_default();
     artefacts::profile_of(&program).is_some_and(|folder| folder.ends_with("release"))
 }

@@ -22,7 +22,7 @@ use crate::explore::search::{self, Found};
 use crate::method::Method;
 use crate::output::reporter::Reporter;
 use crate::output::{artefacts, log};
-use crate::replay::Replay;
+use crate::replay::{Replay, Review};
 use crate::run::lookahead::Lookahead;
 use crate::run::name::{function_of, name_of_test};
 use crate::run::rerun::replay_variable;
@@ -107,6 +107,9 @@ impl TestCase {
             worker::ignore_suspensions();
         }
         reporter.tell(Event::Began(Box::new(self.blank_record(Seed(0)))));
+        if let Some(phrase) = self.other_runs(&settings) {
+            reporter.tell(Event::OtherRuns(phrase));
+        }
         let only_explains =
             matches!(&reporter, Reporter::Session(link) if !link.job.order.seeds.is_empty());
         if only_explains {
@@ -115,7 +118,7 @@ impl TestCase {
             (settings.log, settings.records) = (None, None);
         }
         if let Some(file) = &settings.replay {
-            return self.replay(file, &settings, &reporter);
+            return self.replay(file, &settings, &values, &reporter);
         }
 
         let seeds = match &reporter {
@@ -145,6 +148,20 @@ impl TestCase {
             settings.keep_analyses_quick(values);
         }
         Ok(settings)
+    }
+
+    /// Describes the requested runs. Returns `None` if they include the default ones, so that they can earn points.
+    fn other_runs(&self, settings: &Settings) -> Option<String> {
+        let default = self.test.default_runs.unwrap_or(Settings::RUNS);
+        let seeds = match settings.seeds {
+            _ if settings.replay.is_some() => Some("from a replay file".to_owned()),
+            Seeds::One(seed) => Some(format!("on seed {seed}")),
+            Seeds::Derived(runs) if runs < default => Some(format!("on {runs} of {default} seeds")),
+            Seeds::Derived(_) => None,
+        };
+        let modes = artefacts::remembered().modes().join(" ");
+        let modes = (!modes.is_empty()).then(|| format!("with {modes}"));
+        seeds.into_iter().chain(modes).reduce(|seeds, modes| format!("{seeds}, {modes}"))
     }
 
     /// Runs these seeds in order. The first failure ends the test, unless the supervisor asked to keep going.
@@ -344,13 +361,21 @@ impl TestCase {
         (replay, text)
     }
 
-    fn replay(&self, file: &Path, settings: &Settings, reporter: &Reporter) {
+    /// Runs a replay file. If that run says nothing about the recorded failure, the file's whole seed decides.
+    fn replay(&self, file: &Path, settings: &Settings, values: &Values, reporter: &Reporter) {
         let which = replay_variable(&file.to_string_lossy());
         let (replay, text) = self.read_replay(file);
-        reporter.tell(self.announcement(replay.seed, &which, &Values::from_env()));
+        reporter.tell(self.announcement(replay.seed, &which, values));
         let options = replay.options(settings);
         let mut run = self.run_alone(replay.seed, &RunOptions { record: true, ..options.clone() });
-        let remarks = replay.review(&text, &mut run);
+        let Review { remarks, is_conclusive } = replay.review(&text, &mut run);
+        let warn = |remark: &str| log::print(&(labelled_line("warning", remark) + "\n"));
+        if !is_conclusive {
+            let (remarks, seed) = (remarks.join(". "), replay.seed);
+            warn(&format!("{remarks}. The run did not fail, so the whole seed {seed} is run"));
+            let whole = Settings { replay: None, seeds: Seeds::One(seed), ..settings.clone() };
+            return self.run_seeds(&[seed], &whole, values, reporter);
+        }
         run.measures.notes.lock().extend(remarks.clone());
         let record = self.describe(replay.seed, &options, &run, &which, reporter);
         reporter.keep(&record, settings).unwrap_or_else(|error| give_up(&error));
@@ -361,7 +386,7 @@ impl TestCase {
         passes.add(record.base);
         reporter.tell(Event::Passed { line: passes.line(), header: passes.header() });
         for remark in remarks {
-            log::print(&(labelled_line("warning", &remark) + "\n"));
+            warn(&remark);
         }
     }
 

@@ -151,6 +151,9 @@ pub fn runs_alone(settings: &Settings) -> bool {
 }
 
 impl Settings {
+    /// The default number of seeds for each test.
+    pub(crate) const RUNS: u64 = 10;
+
     /// The time budget that `yes` selects for [`shrink`](Self::shrink) or [`when`](Self::when). It is the default for
     /// hunts and explorations.
     pub const ANALYSIS: Duration = Duration::from_secs(10);
@@ -179,7 +182,7 @@ impl Settings {
         let positive = |name| values.parse(name).map(|number| number.map(NonZeroU64::get));
 
         // Wall-clock runs are slow, so default to a single seed.
-        let runs = positive("LAB_RUNS")?.unwrap_or(if is_real { 1 } else { 10 });
+        let runs = positive("LAB_RUNS")?.unwrap_or(if is_real { 1 } else { Settings::RUNS });
         check_runs(runs).map_err(|why| not_understood("LAB_RUNS", &runs.to_string(), &why))?;
         let file = path("LAB_LOG_FILE");
         let topics = values.parse("LAB_LOG")?.or_else(|| file.is_some().then(Topics::all));

@@ -126,6 +126,10 @@ impl Values {
         self.0.get(name).map(String::as_str)
     }
 
+    pub(crate) fn into_pairs(self) -> impl Iterator<Item = (String, String)> {
+        self.0.into_iter()
+    }
+
     pub(crate) fn with(mut self, name: &str, value: &str) -> Values {
         self.0.insert(name.to_owned(), value.to_owned());
         self

@@ -52,7 +52,7 @@ fn students_see_the_graders_score_in_both_modes() {
     all_give(&home, "10 of 10");
     home.fails(&in_handout("cargo test")).has("FAILED (optional)").has("Only optional tests fail");
     home.ok(&in_handout("cargo test 7A -- LAB_TESTS=mit")).has("Points: 10 of 10");
-    home.fails(&in_handout("NO_SUPERVISOR=1 cargo test 7A")).has("Points: 10 of 10 in 7A so far");
+    home.fails(&in_handout("NO_SUPERVISOR=1 cargo test 7A")).has("so far earn 10 of 10 in 7A");
     home.ok(&in_handout("../grade points")).has("next: all graded tests pass");
     home.fails(&in_handout("../grade sweep --runs 1")).has("optional and cost no points");
     home.ok(&in_handout("../grade sweep --runs 1 --mit"));
@@ -66,7 +66,7 @@ fn students_see_the_graders_score_in_both_modes() {
     // Only the policy changes, so nothing is rebuilt.
     hand_out(&home, "parts.7A.points = 12\nscan.foreign = 'flag'");
     all_give(&home, "4.8 of 12");
-    home.ok(&in_handout(&format!("cargo test {MIT_TEST} -- --exact"))).has("Points: 4.8 of 4.8");
+    home.ok(&in_handout(&format!("cargo test {MIT_TEST} -- --exact"))).has("No score: ran 1 of");
 
     let _limit = home.append("lab7/grade/rubric.toml", "limits.cpu_seconds = 0");
     for command in [&format!("cargo test {MIT_TEST} -- --exact"), "../grade points"] {

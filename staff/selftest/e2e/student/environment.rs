@@ -27,7 +27,7 @@ fn a_slow_reader_gets_every_line() {
 #[test]
 #[ignore = "end to end"]
 fn a_closed_pipe_costs_no_points() {
-    my_labs().ok("LAB_RUNS=1 cargo test 3A -- --nocapture | head -1").has("Points: 15 of 15");
+    my_labs().ok("cargo test 3A -- --nocapture | head -1").has("Points: 15 of 15");
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_plain_test_that_crashes_does_not_stop_the_selected_ones() {
     let _mode = labs.edit("grade/rubric.toml", "graded = 'mit'\nlimits.cpu_seconds = 0\n");
     let _test = labs.append("tests/lab/raft_3A.rs", "#[test] fn mine() { std::process::abort() }");
     // A learner has no grader whose limit could be exceeded.
-    labs.ok("cargo test 3A::re_election").has("Points: ").lacks("Grading fails");
+    labs.ok("cargo test 3A::re_election").has("No score: ran 1 of").lacks("Grading fails");
     labs.ok("cargo sweep 3A::re_election --runs 1").has("Every run passed");
 }
 

@@ -1,0 +1,161 @@
+//! A seed that has failed is run again until it passes.
+
+use std::path::PathBuf;
+use std::{env, fs, process};
+
+use labrecord::{About, Record, RunRecord, Seed, Verdict};
+use labrun::Test;
+use labsupervisor::remembered::{MAX_PER_TEST, Remembered};
+use labworld::{Failure, Premise};
+
+use super::screen::screen;
+use crate::child::{command, words};
+
+/// Says what the test `victim` does on the seed [`RARE`].
+const BUG: &str = "SELFTEST_BUG";
+
+const RARE: Seed = Seed(0x5eed);
+const VICTIM: &str = "tester::remembered::victim";
+const FULL_MARKS: &str = "\nPoints: 1 of 1 in 9R\n";
+const STILL_FAILS: &str =
+    "\nPoints: a remembered seed fails; the default seeds give 1 of 1 in 9R\n";
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn victim() {
+    const RUNS: Premise = Premise::new("the scenario runs", "nothing");
+    let test = Test::new("9R", "has a rare bug").solution(&["staff/selftest/solution"]);
+    test.worth(1, &[RUNS]).ignored().run_as(VICTIM.to_owned(), |world, seed| {
+        world.witness(RUNS);
+        world.set_conditions(labworld::UNRELIABLE);
+        match env::var(BUG).unwrap_or_default().as_str() {
+            "unwritten" => todo!("Part 9R: begin"),
+            "fails" if seed == RARE && !world.is_reliable() => {
+                Failure::safety("a rare bug").raise()
+            }
+            #[expect(clippy::disallowed_methods, reason = "this is the bug")]
+            "exits" if seed == RARE => process::exit(0),
+            _ => {}
+        }
+    });
+}
+
+/// A target folder with this test binary in it, and thus with its own remembered seeds.
+struct Target(PathBuf);
+
+impl Target {
+    fn new(name: &str) -> Target {
+        let folder = testkit::scratch!(name);
+        fs::create_dir_all(folder.join("debug/deps")).unwrap();
+        let target = Target(folder);
+        fs::hard_link(env::current_exe().unwrap(), target.binary()).unwrap();
+        target
+    }
+
+    fn binary(&self) -> PathBuf {
+        self.0.join("debug/deps/lab-0").with_extension(env::consts::EXE_EXTENSION)
+    }
+
+    fn run(&self, bug: &str, variables: &str) -> String {
+        let mut test = command(self.binary());
+        test.args([VICTIM, "--exact", "--ignored"]).args(variables.split_whitespace());
+        test.env(BUG, bug).env_remove("LAB_REMEMBER");
+        screen(test)
+    }
+
+    fn has_timeline(&self) -> bool {
+        self.0.join("lab/tester.remembered.victim-0x5eed.html").exists()
+    }
+
+    fn list(&self) -> Remembered {
+        Remembered::new(&self.0.join("lab"), [])
+    }
+}
+
+#[test]
+fn a_seed_fails_its_test_until_it_passes() {
+    let target = Target::new("remembered-until-it-passes");
+    target.run("fails", "LAB_SEED=0x5eed");
+    assert!(target.run("fails", "LAB_REMEMBER=no").ends_with(FULL_MARKS));
+    assert!(target.run("fails", "LAB_SEED=1").contains("1 passed"));
+    assert!(target.has_timeline());
+
+    let records = target.0.join("records.jsonl");
+    for variables in [String::new(), format!("LAB_RECORDS={}", records.display())] {
+        let text = target.run("fails", &variables);
+        assert!(text.contains("FAILED: a rare bug (LAB_SEED=0x5eed, remembered)"), "{text}");
+        assert!(text.contains("\n  timeline ") && text.ends_with(STILL_FAILS), "{text}");
+    }
+    assert_eq!(fs::read_to_string(records).unwrap().lines().count(), 10);
+
+    assert!(target.run("fixed", "").ends_with(FULL_MARKS));
+    assert!(!target.has_timeline() && target.list().seeds(VICTIM).is_empty());
+}
+
+#[test]
+fn a_seed_that_ends_its_process_is_remembered_but_unwritten_code_is_not() {
+    let target = Target::new("remembered-ends");
+    target.run("unwritten", "");
+    target.run("exits", "LAB_SEED=0x5eed");
+    assert_eq!(target.list().seeds(VICTIM), [RARE]);
+    assert!(target.run("exits", "").ends_with(STILL_FAILS));
+}
+
+#[test]
+fn a_seed_belongs_to_the_variables_with_which_it_failed() {
+    let target = Target::new("remembered-variables");
+    target.run("fails", "LAB_SEED=0x5eed LAB_VIEW=strict");
+    assert!(target.run("fails", "").ends_with(FULL_MARKS));
+    target.run("fixed", "LAB_SEED=0x5eed");
+    assert!(target.has_timeline());
+    assert!(target.run("fails", "LAB_VIEW=strict").contains("0x5eed, remembered)"));
+}
+
+#[test]
+fn a_replay_that_no_longer_matches_gets_the_verdict_of_its_seed() {
+    let target = Target::new("remembered-replay");
+    let file = target.0.join("old.replay");
+    // This run passes, because the file omits the unreliable network.
+    fs::write(&file, format!("version 1\ntest {VICTIM}\nseed {RARE}\nfault crash 9")).unwrap();
+    let replay = format!("LAB_REPLAY={}", file.display());
+
+    let text = words(&target.run("fails", &replay));
+    assert!(
+        text.contains("no longer matches") && text.contains("whole seed 0x5eed is run"),
+        "{text}"
+    );
+    assert!(text.contains("FAILED: a rare bug (LAB_SEED=0x5eed)"), "{text}");
+    assert_eq!(target.list().seeds(VICTIM), [RARE]);
+
+    let text = target.run("fixed", &replay);
+    assert!(
+        text.contains("1 passed") && text.ends_with("No score: ran 9R from a replay file\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn the_list_is_bounded_and_survives_damage() {
+    let target = Target::new("remembered-damage");
+    let [test, lab, part, title] = [VICTIM, "", "9R", ""].map(str::to_owned);
+    let about = About { test, lab, part, title, points: 1 };
+    for seed in 0..100 {
+        let record = Record { verdict: Verdict::Safety, ..Record::new(&about, Seed(seed)) };
+        target.list().remember(&RunRecord::new(record));
+    }
+    let seeds = target.list().seeds(VICTIM);
+    assert_eq!((seeds.len(), seeds[0]), (MAX_PER_TEST, Seed(99)));
+
+    let list = target.0.join("lab/remembered");
+    for name in
+        ["tester.remembered.victim-0x5eed", "tester.remembered.victim-0xzz", "a.renamed-0x1"]
+    {
+        fs::write(list.join(name), b"\xff\0").unwrap();
+    }
+    assert!(target.run("fails", "").ends_with(STILL_FAILS));
+
+    fs::remove_dir_all(&list).unwrap();
+    fs::write(list, "not a folder").unwrap();
+    assert!(target.run("fails", "LAB_SEED=0x5eed").contains("FAILED: a rare bug"));
+    assert!(target.run("fails", "").ends_with(FULL_MARKS));
+}
