@@ -30,10 +30,9 @@ fn victim() {
         world.set_conditions(labworld::UNRELIABLE);
         match env::var(BUG).unwrap_or_default().as_str() {
             "unwritten" => todo!("Part 9R: begin"),
-            "fails" if seed == RARE && !world.is_reliable() => {
+            "fails" if seed == RARE && world.all_faults_applied() => {
                 Failure::safety("a rare bug").raise()
             }
-            #[expect(clippy::disallowed_methods, reason = "this is the bug")]
             "exits" if seed == RARE => process::exit(0),
             _ => {}
         }
