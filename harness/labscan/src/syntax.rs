@@ -152,6 +152,11 @@ struct Depth {
     /// The depth at the last `<` or `|`. These tokens may open a list of generic arguments or closure parameters. A
     /// comma may be inside such a list, so it resets the depth to this value rather than to zero.
     list_start: usize,
+    /// The value of `list_start` before the last `<`.
+    outer_start: usize,
+    /// `true` after `<<`, until the next comma. It is usually a shift. It opens a list only in a type such as
+    /// `A<<B>::C, D>`, where a `>` comes before the first comma.
+    is_after_shift: bool,
 }
 
 impl Depth {
@@ -164,12 +169,24 @@ impl Depth {
                 ';' => *self = Depth::default(),
                 '>' if follows('=') => *self = Depth::default(),
                 '#' if follows_block => *self = Depth::default(),
-                ',' => self.current = self.list_start,
+                ',' => (self.current, self.is_after_shift) = (self.list_start, false),
                 // Attributes do not add depth: they do not nest, and a long doc comment produces one for each line.
                 '#' => {}
                 '!' if follows('#') => {}
+                '<' if follows('<') => {
+                    self.current += 1;
+                    self.list_start = self.outer_start;
+                    self.is_after_shift = true;
+                }
+                '>' if self.is_after_shift => {
+                    self.current += 1;
+                    self.list_start = self.current;
+                }
+                // No closure starts right after a literal.
+                '|' if matches!(previous, Some(TokenTree::Literal(_))) => self.current += 1,
                 '<' | '|' => {
                     self.current += 1;
+                    self.outer_start = self.list_start;
                     self.list_start = self.current;
                 }
                 _ => self.current += 1,

@@ -4,7 +4,7 @@ use super::*;
 
 /// Ways to nest code. Each pattern has four parts: a prefix, an opening that is repeated once per level, the innermost
 /// code, and a closing that is repeated once per level.
-const NESTINGS: [[&str; 4]; 16] = [
+const NESTINGS: [[&str; 4]; 19] = [
     ["", "(", "1", ")"],
     ["", "{", "1", "}"],
     ["", "m!(", "1", ")"],
@@ -19,6 +19,9 @@ const NESTINGS: [[&str; 4]; 16] = [
     ["let ", "&", "a", ""],
     ["type T = ", "&", "u8", ""],
     ["type T = ", "A<u8, ", "u8", ", u8>"],
+    ["type T = ", "A<<B>::C, ", "u8", ">"],
+    ["type T = ", "A<<B<C, ", "u8", ">>::D>"],
+    ["", "|a, 1| ", "1", ""],
     ["type T = ", "<", "", ""],
     ["use ", "a::", "b", ""],
 ];
@@ -58,6 +61,9 @@ fn long_flat_code_is_not_nested() {
     nothing(&"//! A line.\n".repeat(5000));
     nothing(&"#[inline] fn f<T>() {} impl S {}".repeat(2000));
     nothing(&format!("const T: &[i8] = &[{}];", "-1, ".repeat(5000)));
+    for entry in ["1 << 3, ", "ONE << SHIFT, ", "1 << 3 | 1 << 4, "] {
+        nothing(&format!("const T: &[u64] = &[{}];", entry.repeat(1500)));
+    }
     nothing(&format!("fn f() {{ match a {{ {} }} }}", "1 | 2 => a < b,".repeat(2000)));
 }
 
