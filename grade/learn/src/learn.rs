@@ -72,7 +72,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     git.init()?;
     git.set_source(&root)?;
     let clean = git.clean()?;
-    let changes = handout.update(tree, &staff, options.deleted)?;
+    let changes = handout.update(&tree, &staff, options.deleted)?;
 
     print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
     print_supplied(&labs, &earlier, options);
@@ -258,16 +258,13 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
 fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<String>) -> Result<()> {
     let (committed, tree) = (git.committed_hand_out(), handout.latest());
     let mut paths = BTreeSet::from([PRISTINE.to_owned()]);
-    let added: BTreeSet<&str> = changes.added().collect();
     for path in committed.keys().chain(tree.keys()) {
-        // A folder that is no longer held gains files of a handout that was committed earlier.
-        let is_new = committed.get(path) != tree.get(path) || added.contains(&**path);
-        if is_new && handout.is_pristine(path)? {
+        if committed.get(path) != tree.get(path) && handout.is_pristine(path)? {
             paths.insert(path.clone());
         }
     }
     paths.extend(changes.rewritten().filter(|path| clean.contains(*path)).map(str::to_owned));
-    paths.extend(changes.patch().map(str::to_owned));
+    paths.extend(changes.patches().map(str::to_owned));
 
     let labs = Labs::of(tree)?;
     let mut added = labs.chosen();

@@ -49,9 +49,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let asked = course.clone().choose(&options.labs)?;
     let labs = and_begun(&asked, &handout.labs()?, &with_work)?;
     let tree = announced(&staff, Reader::Student, &labs)?;
-    let changes = handout.update(tree, &staff, options.deleted)?;
+    let changes = handout.update(&tree, &staff, options.deleted)?;
 
-    let tree = handout.latest();
     let names: Vec<&str> = labs.used().iter().map(|lab| &*lab.name).collect();
     let size = tree.values().map(Vec::len).sum::<usize>().div_ceil(1000);
     let (name, files) = (folder.display(), tree.len());
@@ -75,7 +74,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         ));
     }
     if !options.no_build {
-        check(tree, &folder, &root)?;
+        check(&tree, &folder, &root)?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -133,7 +132,7 @@ pub fn labs(staff: &Files) -> Result<Labs> {
 pub fn write(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
     let mut handout = Handout::open(folder)?;
     let mut tree = announced(staff, reader, labs)?;
-    let changes = handout.update(tree.clone(), staff, Deleted::default())?;
+    let changes = handout.update(&tree, staff, Deleted::default())?;
     if !changes.is_routine() {
         print(&format!("{}:\n{changes}", folder.display()));
     }

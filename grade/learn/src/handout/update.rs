@@ -1,7 +1,7 @@
 //! Updates a folder to a new version of the handout, without losing any of the user's work.
 //!
-//! This is a three-way merge. The *base* is the previous handout, which the folder keeps in an archive called the
-//! pristine copy. *Theirs* is the user's file, and *ours* is the file in the new handout. [`edits`] decides what
+//! This is a three-way merge. The *base* is what the user was last given, which the folder keeps in an archive called
+//! the pristine copy. *Theirs* is the user's file, and *ours* is the file in the new handout. [`edits`] decides what
 //! counts as an edit.
 //!
 //! | theirs | ours has changed | ours is gone |
@@ -20,7 +20,7 @@ mod cargo;
 mod changes;
 mod folder;
 mod merge;
-mod outdated;
+mod offered;
 mod patch;
 mod sources;
 #[cfg(test)]
@@ -31,13 +31,14 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use labworkspace::files::workspace::PRISTINE;
-use labworkspace::files::{Files, edits, held, tarball};
+use labworkspace::files::{Files, edits, tarball};
 use labworkspace::labs::{Labs, crates_of};
 
 use self::changes::Change;
 pub use self::changes::Changes;
 use self::folder::{Folder, Found};
 use self::merge::{merged, same, with_line_ends_of};
+use self::offered::Offered;
 
 /// The temporary name of the new pristine copy. An update starts by writing this archive and ends by renaming it. If an
 /// update is interrupted, the next one therefore finds this file and can finish the job.
@@ -57,12 +58,11 @@ pub struct Deleted {
 /// A folder that is either empty or contains a handout.
 pub struct Handout {
     folder: Folder,
-    /// The files of the previous handout, read from the pristine copy. Empty if the folder is new.
+    /// What the user was given: the previous handout, except in held folders. Empty if the folder is new.
     base: Files,
     /// The handout that an interrupted update was writing, or `None` if no update was interrupted.
     unfinished: Option<Files>,
-    /// The outdated versions of files, which a held folder may still have.
-    held: held::Versions,
+    offered: Offered,
 }
 
 /// What an update does with one file of the new handout.
@@ -83,14 +83,19 @@ impl Handout {
                 format!("{name}: cannot determine which files you edited without an intact {file}")
             })
         };
-        let (base, unfinished) = (read(PRISTINE)?, read(UNFINISHED)?);
+        let (base, mut unfinished) = (read(PRISTINE)?, read(UNFINISHED)?);
         ensure!(
             base.is_some() || unfinished.is_some() || folder.has_only(&NOT_WORK)?,
             "{name} is not empty and is not a handout (no {PRISTINE}); choose another folder"
         );
-        let base = base.unwrap_or_default();
-        let mut handout = Handout { folder, base, unfinished, held: held::Versions::new() };
-        handout.find_held(&handout.latest().clone())?;
+        let mut base = base.unwrap_or_default();
+        let mut offered = Offered::default();
+        offered.take_from(&mut base);
+        if let Some(unfinished) = &mut unfinished {
+            offered.take_from(unfinished);
+        }
+        let mut handout = Handout { folder, base, unfinished, offered };
+        handout.adopt_offered()?;
         Ok(handout)
     }
 
@@ -132,48 +137,52 @@ impl Handout {
     }
 
     /// Updates the folder to the handout `tree`, which was generated from the workspace `staff`.
-    pub fn update(&mut self, tree: Files, staff: &Files, deleted: Deleted) -> Result<Changes> {
+    pub fn update(&mut self, tree: &Files, staff: &Files, deleted: Deleted) -> Result<Changes> {
         let mut changes = Changes::default();
-        changes.news = super::news::between(&self.base, &tree);
+        changes.news = super::news::between(&self.base, tree);
         if let Some(unfinished) = self.unfinished.take() {
             self.apply(&unfinished, staff, deleted, &mut changes)?;
-            self.folder.rename(UNFINISHED, PRISTINE)?;
-            self.base = unfinished;
+            self.record(&unfinished)?;
             changes.forget_open_ones();
         }
-        let differs = tree != self.base;
+        let differs = *tree != self.base || !self.offered.is_empty();
         if differs {
-            self.folder.write(UNFINISHED, &tarball::pack(&tree)?)?;
+            self.folder.write(UNFINISHED, &tarball::pack(tree)?)?;
         }
-        self.apply(&tree, staff, deleted, &mut changes)?;
+        self.apply(tree, staff, deleted, &mut changes)?;
         if differs {
-            self.folder.rename(UNFINISHED, PRISTINE)?;
+            self.record(tree)?;
         }
-        self.base = tree;
-        for name in crates_of(Labs::of(&self.base)?.all()) {
-            changes.find_uncompiled(name, &self.folder.below(&format!("{name}/src"))?, &self.base);
+        self.write_patch(tree, &mut changes)?;
+        for name in crates_of(Labs::of(tree)?.all()) {
+            changes.find_uncompiled(name, &self.folder.below(&format!("{name}/src"))?, tree);
         }
         Ok(changes)
     }
 
+    /// Ends the update to `tree`, whose archive is in [`UNFINISHED`], by making the new base the pristine copy.
+    fn record(&self, tree: &Files) -> Result<()> {
+        let mut given = self.base.clone();
+        given.extend(self.offered.files());
+        if given != *tree {
+            self.folder.write(UNFINISHED, &tarball::pack(&given)?)?;
+        }
+        self.folder.rename(UNFINISHED, PRISTINE)
+    }
+
+    /// Changes the folder's files from the base to `handout`. What the user gets becomes the new base.
     fn apply(
         &mut self,
-        tree: &Files,
+        handout: &Files,
         staff: &Files,
         deleted: Deleted,
         changes: &mut Changes,
     ) -> Result<()> {
-        if *tree != self.base {
-            self.find_held(tree)?;
-        }
-        let mut held = self.edited_folders(tree)?;
-        let mut unedited = self.source_folders(tree)?;
-        unedited.retain(|folder| !held.contains(folder));
-        unedited.iter().try_for_each(|folder| self.release(folder))?;
+        let mut held = self.edited_folders(handout)?;
         held.retain(|folder| self.base.keys().any(|path| is_inside(folder, path)));
         let is_free = |path: &String| !held.iter().any(|folder| is_inside(folder, path));
         self.repair_manifests(&self.base, changes)?;
-        let tree = &self.with_used_dependencies(tree, &held)?;
+        let tree = &self.with_used_dependencies(handout, &held)?;
 
         // Handle removed files first, because a new folder may reuse the name of an old file.
         for path in self.base.keys().filter(|path| is_free(path) && !tree.contains_key(*path)) {
@@ -196,8 +205,19 @@ impl Handout {
         // Even a manifest with a conflict gets the entries that the new handout needs.
         self.forget_old_packages(tree, changes)?;
         self.repair_manifests(tree, changes)?;
-        unedited.iter().try_for_each(|folder| patch::forget(&self.folder, folder, changes))?;
-        held.iter().try_for_each(|folder| self.hold(folder, tree, staff, changes))
+
+        let mut given = handout.clone();
+        given.retain(|path, _| is_free(path));
+        for folder in &held {
+            if handout.keys().any(|path| is_inside(folder, path)) {
+                given.extend(self.hold(folder, tree, staff, changes)?);
+            } else {
+                changes.note(folder, Change::Kept);
+            }
+        }
+        self.offered.update(&held, handout, &given);
+        self.base = given;
+        Ok(())
     }
 
     /// Updates one file from the version `base` to that in `tree`, and returns the step that it took.

@@ -77,7 +77,6 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 
     let mut ignored = changes::elsewhere(&root, &pristine, &present, &labs);
     let is_as_graded = ignored.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
-    changes::forget_outdated(&mut ignored, &root, &pristine, &present);
     ignored.extend(submission.ignored.clone());
     print(&changes::listed(&ignored));
     scan::report(&course, &submission, &labs, MAX_FINDINGS);

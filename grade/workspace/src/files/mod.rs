@@ -1,7 +1,6 @@
 //! File helpers shared by the command-line tools: atomic writes, temporary folders, archives and text decoding.
 
 pub mod edits;
-pub mod held;
 pub mod lenient;
 pub mod scratch;
 pub mod tarball;

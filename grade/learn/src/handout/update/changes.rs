@@ -5,7 +5,6 @@ use std::fmt;
 
 use labscan::work;
 use labworkspace::files::Files;
-use labworkspace::files::held::PATCH;
 
 use super::sources::module_of;
 
@@ -38,8 +37,10 @@ pub struct Changes {
     files: BTreeMap<String, Change>,
     /// The manifests in which missing entries were restored.
     pub(super) repaired: BTreeSet<String>,
-    /// `true` if changes that were held back have now been applied, and removed from the patch.
-    pub(super) has_shortened_patch: bool,
+    /// The name of the patch with the changes that were held back, if there are any.
+    pub(super) patch: Option<&'static str>,
+    /// The patches of earlier updates that were removed or replaced.
+    pub(super) old_patches: Vec<&'static str>,
     /// Maps each conflicting file to a unified diff between its old and new handout versions, split into lines.
     diffs: BTreeMap<String, Vec<String>>,
     /// The paths of the skeleton files that are not compiled, because no `mod` item declares them.
@@ -94,18 +95,9 @@ impl Changes {
         kinds.flat_map(|kind| self.of_kind(kind)).chain(self.repaired.iter().map(String::as_str))
     }
 
-    /// Returns the files that the update has created.
-    pub fn added(&self) -> impl Iterator<Item = &str> {
-        self.of_kind(Change::Added)
-    }
-
-    /// Returns the path of the patch, if the update has changed or removed it.
-    pub fn patch(&self) -> Option<&str> {
-        (self.has_held() || self.has_shortened_patch).then_some(PATCH)
-    }
-
-    fn has_held(&self) -> bool {
-        self.of_kind(Change::Held).next().is_some()
+    /// Returns the patches that the update has written or removed.
+    pub(crate) fn patches(&self) -> impl Iterator<Item = &str> {
+        self.old_patches.iter().copied().chain(self.patch)
     }
 
     fn of_kind(&self, kind: Change) -> impl Iterator<Item = &str> {
@@ -133,10 +125,10 @@ impl fmt::Display for Changes {
                 writeln!(f, "  {label:<9} {}{remark}", brief(&paths))?;
             }
         }
-        if self.has_held() {
+        if let Some(patch) = self.patch {
             writeln!(
                 f,
-                "            You do not need them. They are in {PATCH}, next to README.md."
+                "            You do not need them. They are in {patch}, next to README.md."
             )?;
         }
         for path in &self.repaired {

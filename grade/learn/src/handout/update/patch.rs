@@ -1,55 +1,95 @@
-//! Writes `upstream.diff`, which collects the changes that updates have held back.
+//! Writes `upstream.diff`, which shows the user the changes that updates have held back.
+//!
+//! The user may edit or delete the file, so nothing that an update does to the sources depends on it. Its first line is a
+//! checksum of the rest. A file without a correct one has the user's notes, or was written by release 2027.4 or 2027.5
+//! and is the only record of its changes. Such a file stays, and the patch gets another name.
 
-use anyhow::{Result, bail};
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result};
 use labworkspace::files::Files;
-use labworkspace::files::held::{NO_FILE, PATCH, parse, sections, text_of};
 
-use super::merge::same;
-use super::{Changes, Folder, Found, is_inside};
+use super::merge::{merged, same};
+use super::{Change, Changes, Found, Handout, is_inside};
+
+const NAMES: [&str; 4] = ["upstream.diff", "upstream2.diff", "upstream3.diff", "upstream4.diff"];
 
 /// `git apply` skips the text before the first change.
 const INTRODUCTION: &str = "\
-# An update made these changes to raftlab's version of a crate. It did not apply them to yours, because you have edited it.
-# You do not need them, and you can ignore or delete this file. To try them, run `git apply upstream.diff`.
+# Updates made these changes to raftlab's version of a crate. They did not apply them to yours, because you have edited it.
+# You do not need them, and you can ignore or delete this file. To try them, run `git apply` on it.
 
 ";
 
+impl Handout {
+    /// Writes the changes from the base to `tree` that the user lacks, and removes our earlier patch.
+    pub(super) fn write_patch(&self, tree: &Files, changes: &mut Changes) -> Result<()> {
+        let paths: BTreeSet<&String> = self.base.keys().chain(tree.keys()).collect();
+        let mut diffs = Vec::new();
+        for folder in self.source_folders(tree)? {
+            for path in paths.iter().filter(|path| is_inside(&folder, path)) {
+                if self.lacks_change(path, tree)? {
+                    diffs.extend(diff(path, &self.base, tree));
+                    changes.note(&folder, Change::Held);
+                }
+            }
+        }
+
+        let mut free = Vec::new();
+        for name in NAMES {
+            match self.folder.find(name)? {
+                Found::Nothing => free.push(name),
+                Found::File(patch) if is_intact(&patch) => {
+                    self.folder.remove(name)?;
+                    changes.old_patches.push(name);
+                    free.push(name);
+                }
+                _ => {}
+            }
+        }
+        if !diffs.is_empty() {
+            let name = free.first().context("too many edited patches; move upstream.diff")?;
+            let rest = [INTRODUCTION.as_bytes(), &diffs].concat();
+            self.folder.write(name, &[checksum(&rest).as_bytes(), &rest].concat())?;
+            changes.patch = Some(name);
+        }
+        Ok(())
+    }
+
+    /// Returns `true` if `tree` changes this file, and the user has not made that change already.
+    fn lacks_change(&self, path: &str, tree: &Files) -> Result<bool> {
+        Ok(match (self.base.get(path), self.folder.find(path)?, tree.get(path)) {
+            (Some(base), _, Some(ours)) if same(base, ours) => false,
+            (Some(base), Found::File(theirs), Some(ours)) => {
+                merged(path, [base, &theirs, ours]).is_none_or(|merged| !same(&merged, &theirs))
+            }
+            (None, Found::File(theirs), Some(ours)) => !same(&theirs, ours),
+            (_, Found::Nothing, None) => false,
+            _ => true,
+        })
+    }
+}
+
 /// Returns the changes to one file, in the format of `git apply`.
-pub(super) fn diff(path: &str, old: &Files, new: &Files) -> Vec<u8> {
+fn diff(path: &str, old: &Files, new: &Files) -> Vec<u8> {
     let side = |files: &Files, prefix| match files.get(path) {
         Some(contents) => (format!("{prefix}/{path}"), contents.clone()),
-        None => (NO_FILE.to_owned(), Vec::new()),
+        None => ("/dev/null".to_owned(), Vec::new()),
     };
     let ((old_name, old), (new_name, new)) = (side(old, "a"), side(new, "b"));
     let mut options = diffy::DiffOptions::new();
     options.set_original_filename(old_name).set_modified_filename(new_name);
-    if same(&old, &new) { Vec::new() } else { options.create_patch_bytes(&old, &new).to_bytes() }
+    options.create_patch_bytes(&old, &new).to_bytes()
 }
 
-pub(super) fn append(folder: &Folder, diffs: &[u8]) -> Result<()> {
-    let earlier = match folder.find(PATCH)? {
-        Found::Nothing => Vec::new(),
-        Found::File(earlier) => earlier,
-        Found::Obstacle => bail!("cannot write {PATCH}: move the link or folder of that name"),
-    };
-    let introduction = if earlier.starts_with(b"#") { "" } else { INTRODUCTION };
-    folder.write(PATCH, &[introduction.as_bytes(), &earlier, diffs].concat())
+/// Returns the first line of a patch. It ignores line endings, which git may convert.
+fn checksum(rest: &[u8]) -> String {
+    let mut crc = flate2::Crc::new();
+    rest.split(|byte| *byte == b'\r').for_each(|part| crc.update(part));
+    format!("# checksum {:08x}\n", crc.sum())
 }
 
-/// Removes the changes to `sources`, which is now up to date. Removes the whole file if nothing else is left.
-pub(super) fn forget(folder: &Folder, sources: &str, changes: &mut Changes) -> Result<()> {
-    let Found::File(bytes) = folder.find(PATCH)? else { return Ok(()) };
-    let Some(text) = text_of(&bytes) else { return Ok(()) };
-    // A section that an update would not have written like this has the user's notes.
-    let is_kept = |section: &&str| {
-        parse(section)
-            .is_none_or(|(path, ours)| !is_inside(sources, &path) || ours.to_string() != *section)
-    };
-    let rest: String = sections(&text).into_iter().filter(is_kept).collect();
-    if rest == text {
-        return Ok(());
-    }
-    changes.has_shortened_patch = true;
-    let is_empty = rest.is_empty() || rest == INTRODUCTION;
-    if is_empty { folder.remove(PATCH) } else { folder.write(PATCH, rest.as_bytes()) }
+fn is_intact(patch: &[u8]) -> bool {
+    let first = patch.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+    same(first, checksum(&patch[first.len()..]).as_bytes())
 }

@@ -1,10 +1,9 @@
 //! Protects a crate's sources once the user has edited them.
 //!
 //! Any file in `src` may rely on any other, so even a merge without conflicts could break the crate. An update therefore
-//! *holds* the whole folder: it adds only a new lab's files and their `mod` items, and saves its other changes as a
-//! patch. The same goes for the crate's `supplied` folder. The hold ends when the user undoes their edits (`outdated.rs`).
-
-use std::collections::BTreeSet;
+//! *holds* the whole folder: it adds only a new lab's files and their `mod` items, and shows its other changes as a
+//! [patch](super::patch). The same goes for the crate's `supplied` folder. A held folder keeps its old base, so the hold
+//! ends when the user undoes their edits.
 
 use anyhow::Result;
 use labworkspace::files::workspace::below;
@@ -12,7 +11,7 @@ use labworkspace::files::{Files, has_extension};
 use labworkspace::labs::{BESIDE, Labs, NOT_GRADED, crates_of, sections};
 
 use super::merge::{same, with_line_ends_of};
-use super::{Change, Changes, Found, Handout, Step, is_inside, patch};
+use super::{Change, Changes, Found, Handout, Step, is_inside};
 use crate::handout::supplied::without_summary;
 
 impl Handout {
@@ -24,14 +23,12 @@ impl Handout {
     }
 
     /// Returns the source folders that contain the user's work. A source file counts as work if it matches neither the
-    /// previous handout's version nor the version in `tree`, and is not merely outdated.
+    /// base nor the version in `tree`.
     pub(super) fn edited_folders(&self, tree: &Files) -> Result<Vec<String>> {
         let is_work = |(path, theirs): (&String, &Vec<u8>)| {
             let mut ours = self.base.get(path).into_iter().chain(tree.get(path));
             let is_source = has_extension(path, "rs") || self.base.contains_key(path);
-            is_source
-                && !ours.any(|ours| self.is_unedited(path, theirs, ours))
-                && !self.is_outdated(path, theirs)
+            is_source && !ours.any(|ours| self.is_unedited(path, theirs, ours))
         };
         let mut edited = Vec::new();
         for folder in self.source_folders(tree)? {
@@ -42,23 +39,24 @@ impl Handout {
         Ok(edited)
     }
 
-    /// Adds the files of new labs to an edited `folder`, and appends the handout's other changes there to the [`patch`].
+    /// Adds the files of new labs to an edited `folder`, and returns the folder's new base.
     pub(super) fn hold(
         &self,
         folder: &str,
         tree: &Files,
         staff: &Files,
         changes: &mut Changes,
-    ) -> Result<()> {
+    ) -> Result<Files> {
         let added = self.files_of_new_labs(folder, tree, staff)?;
-        let mut old = self.base.clone();
+        let mut given = self.base.clone();
+        given.retain(|path, _| is_inside(folder, path));
         for path in added.keys() {
             let stub = self.stub(path)?;
             let step = self.update_file(path, stub.as_deref(), &added, changes)?;
             let (parent, name) = module_of(path);
             let item = tree.get(&parent).and_then(|ours| declaration(ours, name));
             if let Some(item) = item
-                && let Some(text) = old.get_mut(&parent)
+                && let Some(text) = given.get_mut(&parent)
             {
                 *text = with_module(text, name, item);
                 if step != Step::PutBeside
@@ -78,18 +76,12 @@ impl Handout {
         {
             self.folder.write(&root, &graded)?;
             changes.note(&root, Change::Merged);
-            old.entry(root).and_modify(|text| *text = without_notice(text).unwrap_or(text.clone()));
+            given
+                .entry(root)
+                .and_modify(|text| *text = without_notice(text).unwrap_or(text.clone()));
         }
-
-        let mut paths: BTreeSet<&String> = old.keys().chain(tree.keys()).collect();
-        paths.retain(|path| is_inside(folder, path) && !added.contains_key(*path));
-        let diff = |path: &String| patch::diff(path, &old, tree);
-        let diffs: Vec<u8> = paths.into_iter().flat_map(diff).collect();
-        if diffs.is_empty() {
-            return Ok(());
-        }
-        changes.note(folder, Change::Held);
-        patch::append(&self.folder, &diffs)
+        given.extend(added);
+        Ok(given)
     }
 
     /// Returns the skeleton files of the labs that are new in `tree` and extend the crate in `folder`.
@@ -114,17 +106,16 @@ impl Handout {
     /// Returns the supplied crate's stub for a lab's file, unless the user has written in it.
     fn stub(&self, path: &str) -> Result<Option<Vec<u8>>> {
         let Found::File(theirs) = self.folder.find(path)? else { return Ok(None) };
-        // If an update has held the folder, the stub may be older than the base. Released stubs are a one-line summary.
-        let is_summary = theirs.starts_with(b"//!") && !theirs.trim_ascii_end().contains(&b'\n');
-        let is_stub = self.base.contains_key(path) && (is_summary || self.is_pristine(path)?);
-        Ok(is_stub.then_some(theirs))
+        Ok(self.is_pristine(path)?.then_some(theirs))
     }
 }
 
 /// Removes a supplied crate's notice that grading ignores the user's changes. Returns `None` if there is none.
 fn without_notice(root: &[u8]) -> Option<Vec<u8>> {
-    let (first, rest) = root.split_at(root.iter().position(|byte| *byte == b'\n')? + 1);
-    same(first, NOT_GRADED.as_bytes()).then(|| rest.to_vec())
+    let mut lines = root.split_inclusive(|byte| *byte == b'\n').peekable();
+    lines.next().filter(|first| same(first, NOT_GRADED.as_bytes()))?;
+    lines.next_if(|line| line.trim_ascii_end() == b"//!");
+    Some(lines.flatten().copied().collect())
 }
 
 /// Returns the file that must declare the module at `path`, and the module's name.

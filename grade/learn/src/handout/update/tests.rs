@@ -10,6 +10,7 @@ use labworkspace::fixtures::files;
 const PAGE: &str = "a\nb\nc\nd\ne\n";
 const LIB: &str = "//! Raft.\n\nmod election;\nmod state;\n";
 const TODO: &str = "fn write_me() { todo!(\"Part 6A\") }\n";
+const PATCH: &str = "upstream.diff";
 const ROOT: &str = "raft/src/lib.rs";
 const EXTENSIONS: &str = "raft/src/extensions.rs";
 const LAB_3: (&str, &str) = (
@@ -32,13 +33,13 @@ impl Trial {
         trial
     }
 
-    fn try_update(&self, tree: Files, deleted: Deleted) -> Result<String> {
+    fn try_update(&self, tree: &Files, deleted: Deleted) -> Result<String> {
         let staff = files([("six/skeleton/extensions.rs", TODO)]);
         Ok(Handout::open(self.0.path())?.update(tree, &staff, deleted)?.to_string())
     }
 
     fn update<const N: usize>(&self, tree: [(&str, &str); N]) -> String {
-        self.try_update(files(tree), Deleted::default()).unwrap()
+        self.try_update(&files(tree), Deleted::default()).unwrap()
     }
 
     fn path(&self, path: &str) -> std::path::PathBuf {
@@ -58,20 +59,10 @@ impl Trial {
         fs::remove_file(self.path(path)).unwrap();
     }
 
-    fn git(&self, arguments: &[&str]) {
+    fn git_apply(&self, patch: &str) {
         let mut git = std::process::Command::new("git");
-        for setting in
-            ["core.autocrlf=false", "commit.gpgsign=false", "user.name=a", "user.email=a"]
-        {
-            git.args(["-c", setting]);
-        }
-        assert!(git.args(arguments).current_dir(self.0.path()).status().unwrap().success());
-    }
-
-    fn commit(&self) {
-        for command in ["init --quiet", "add .", "commit --quiet --message=work"] {
-            self.git(&command.split(' ').collect::<Vec<_>>());
-        }
+        git.args(["-c", "core.autocrlf=false", "apply", patch]);
+        assert!(git.current_dir(self.0.path()).status().unwrap().success());
     }
 
     #[track_caller]
@@ -163,7 +154,7 @@ fn a_deleted_file_comes_back_only_on_request() {
     trial.delete("a");
     assert!(trial.update([("a", "2")]).starts_with("  left out  a, which you deleted"));
     trial.expect([]);
-    trial.try_update(files([("a", "2")]), Deleted { restore: true }).unwrap();
+    trial.try_update(&files([("a", "2")]), Deleted { restore: true }).unwrap();
     trial.expect([("a", "2")]);
 }
 
@@ -212,7 +203,7 @@ fn nothing_changes_without_an_intact_pristine_copy() {
     let packed = fs::read(trial.path(PRISTINE)).unwrap();
     for damaged in [&packed[..30], b"", b"version https://git-lfs.github.com/spec/v1\n"] {
         trial.write(PRISTINE, damaged);
-        let error = trial.try_update(files([("a", "2")]), Deleted::default()).unwrap_err();
+        let error = trial.try_update(&files([("a", "2")]), Deleted::default()).unwrap_err();
         assert!(error.to_string().contains("without an intact grade/pristine.tar.gz"), "{error}");
         trial.expect([("a", "1")]);
     }
@@ -229,15 +220,15 @@ fn edited_sources_are_held_and_the_changes_can_be_applied_later() {
             let tree = [(&*a, "1\n"), (&b, ours), (&new, ours), (other, ours)];
             let said = trial.update(tree);
             assert!(said.contains(&format!("held      {folder}: ")), "{said}");
-            assert_eq!(trial.update(tree), "  up to date\n");
+            assert!(trial.update(tree).starts_with("  held "), "it is still not up to date");
             assert_eq!(
                 [&*a, &b, &gone, other].map(|p| trial.read(p)),
                 ["mine", "1\n", "1\n", ours]
             );
             assert!(!trial.path(&new).exists());
         }
-        trial.git(&["apply", held::PATCH]);
-        trial.delete(held::PATCH);
+        trial.git_apply(PATCH);
+        trial.delete(PATCH);
         trial.expect([(&a, "mine"), (&b, "3\n"), (&new, "3\n"), (other, "3\n")]);
     }
 }
@@ -245,25 +236,23 @@ fn edited_sources_are_held_and_the_changes_can_be_applied_later() {
 #[test]
 fn a_folder_is_held_only_while_it_has_edits() {
     let other = "kvraft/src/lib.rs";
-    for (folder, has_git) in [("raft/src", false), ("raft/src", true), ("raft/supplied", true)] {
+    for (folder, deletes_patch) in
+        [("raft/src", false), ("raft/src", true), ("raft/supplied", true)]
+    {
         let [a, b, gone, new] = ["a", "b", "gone", "new"].map(|name| format!("{folder}/{name}.rs"));
         let trial = Trial::new([(&a, "1\n"), (&b, "1\n"), (&gone, "1\n"), (other, "1\n")]);
         let tree = |ours| [(&*a, ours), (&*b, ours), (&*new, ours), (other, ours)];
         trial.write(&a, "mine");
         for ours in ["2\n", "3\n"] {
             assert!(trial.update(tree(ours)).contains("held "));
-            assert!(trial.read(held::PATCH).contains("you can ignore or delete this file"));
-            if has_git {
-                trial.commit();
-                trial.delete(held::PATCH);
+            assert!(trial.read(PATCH).contains("you can ignore or delete this file"));
+            if deletes_patch {
+                trial.delete(PATCH);
             } else {
-                trial.write(
-                    held::PATCH,
-                    trial.read(held::PATCH).replace("\r\n", "\n").replace('\n', "\r\n"),
-                );
+                trial.write(PATCH, trial.read(PATCH).replace("\r\n", "\n").replace('\n', "\r\n"));
             }
         }
-        assert_eq!(trial.update(tree("3\n")), "  up to date\n");
+        assert!(trial.update(tree("3\n")).contains("held "));
 
         // The user has copied one change by hand, and now undoes their edit.
         trial.write(&b, "2\r\n");
@@ -284,55 +273,130 @@ fn the_patch_keeps_the_changes_of_folders_that_are_still_held() {
     trial.update([(ROOT, "2\n"), (other, "2\n")]);
     trial.write(ROOT, "1\n");
     trial.update([(ROOT, "3\n"), (other, "3\n")]);
-    let patch = trial.read(held::PATCH);
-    assert_eq!([ROOT, other].map(|path| patch.matches(&format!("a/{path}")).count()), [0, 2]);
+    let patch = trial.read(PATCH);
+    assert_eq!([ROOT, other].map(|path| patch.matches(&format!("a/{path}")).count()), [0, 1]);
     assert_eq!([ROOT, other].map(|path| trial.read(path)), ["3\n", "mine"]);
 }
 
 #[test]
-fn what_the_user_has_written_in_the_patch_is_kept() {
-    let change = format!("--- a/{ROOT}\n+++ b/{ROOT}\n@@ -1 +1 @@\n-mine\n+1\n");
-    let from_git = format!("diff --git a/{ROOT} b/{ROOT}\n{change}");
-    for (patch, source) in
-        [(&from_git, "mine\n"), (&from_git, "1\n"), (&(change + "Try it.\n"), "1\n")]
-    {
+fn the_patch_has_only_the_changes_that_the_user_has_not_applied() {
+    let [edited, gone, new] = ["edited", "gone", "new"].map(|name| format!("raft/src/{name}.rs"));
+    let page = |first: &str, last: &str| format!("{first}\n{PAGE}{PAGE}{last}\n");
+    let trial = Trial::new([(ROOT, "1\n"), (&edited, &page("1", "1")), (&gone, "1\n")]);
+    trial.write(&edited, page("mine", "1"));
+    let second = page("1", "2");
+    for ours in ["2\n", "3\n"] {
+        let tree = [(ROOT, ours), (&edited, &second), (&new, ours)];
+        trial.update(tree);
+        trial.git_apply(PATCH);
+    }
+    assert_eq!(trial.update([(ROOT, "3\n"), (&edited, &second), (&new, "3\n")]), "  up to date\n");
+    trial.expect([(ROOT, "3\n"), (&edited, &page("mine", "2")), (&new, "3\n")]);
+}
+
+#[test]
+fn what_the_user_has_written_in_the_patch_is_kept_and_changes_nothing_else() {
+    let changes: [fn(String) -> String; 3] = [
+        |patch| patch + "Try it.\n",
+        // `git apply` fails at the edited line, so the user corrects that line in the patch.
+        |patch| patch.replace("\n-1\n", "\n-mine\n"),
+        |_| format!("diff --git a/{ROOT} b/{ROOT}\n"),
+    ];
+    for change in changes {
         let trial = Trial::new([(ROOT, "1\n")]);
-        trial.write(ROOT, source);
-        trial.write(held::PATCH, patch);
-        trial.update([(ROOT, "1\n")]);
-        trial.expect([(ROOT, source), (held::PATCH, patch)]);
+        trial.write(ROOT, "mine\n");
+        trial.update([(ROOT, "2\n")]);
+        let theirs = change(trial.read(PATCH));
+        trial.write(PATCH, &theirs);
+
+        let said = trial.update([(ROOT, "3\n")]);
+        assert!(said.contains("They are in upstream2.diff"), "{said}");
+        assert!(trial.read("upstream2.diff").ends_with("\n-1\n+3\n"));
+        assert_eq!([ROOT, PATCH].map(|path| trial.read(path)), ["mine\n", &theirs]);
+
+        trial.write(ROOT, "1\n");
+        trial.update([(ROOT, "3\n")]);
+        trial.expect([(ROOT, "3\n"), (PATCH, &theirs)]);
     }
 }
 
 #[test]
 fn going_back_to_an_earlier_version_is_an_edit() {
     let edited = "raft/src/a.rs";
-    for (was_held, deletes_patch) in [(false, false), (true, false), (true, true)] {
+    for was_held in [false, true] {
         let tree = |ours| [(ROOT, ours), (edited, "a\n")];
         let trial = Trial::new(tree("1\n"));
         if was_held {
             trial.write(edited, "mine");
             trial.update(tree("2\n"));
-            trial.commit();
+            trial.git_apply(PATCH);
             trial.write(edited, "a\n");
         }
-        if deletes_patch {
-            trial.delete(held::PATCH);
-        }
         trial.update(tree("2\n"));
-        assert_eq!(trial.read(ROOT), "2\n");
-        // The update is committed before the user's undoing is.
-        trial.write(edited, "mine");
-        trial.commit();
-        trial.write(edited, "a\n");
-        trial.commit();
+        trial.expect(tree("2\n"));
+
         trial.write(ROOT, "1\n");
-        trial.delete(edited);
         assert!(!Handout::open(trial.0.path()).unwrap().crates_with_work().unwrap().is_empty());
-        // A file that is copied from the next release is no edit.
-        trial.write(edited, "b\n");
-        assert!(trial.update([(ROOT, "2\n"), (edited, "b\n")]).contains("held "));
+        assert!(trial.update(tree("3\n")).contains("held "));
         assert_eq!(trial.read(ROOT), "1\n");
+    }
+}
+
+/// Releases 2027.4 and 2027.5 replaced the pristine copy even in a held folder, and wrote no checksum.
+#[test]
+fn a_folder_that_an_earlier_release_holds_stays_held_and_keeps_its_patch() {
+    let (edited, new) = ("raft/src/a.rs", "raft/src/new.rs");
+    let tree = |ours| [(ROOT, ours), (edited, "a\n"), (new, ours)];
+    let patch = format!(
+        "# An update made these changes to raftlab's version of a crate.\n\n\
+         --- a/{ROOT}\n+++ b/{ROOT}\n@@ -1 +1 @@\n-1\n+2\n--- /dev/null\n+++ b/{new}\n@@ -0,0 +1 @@\n+2\n"
+    );
+    let trial = Trial::new([(ROOT, "1\n"), (edited, "a\n")]);
+    trial.write(PRISTINE, tarball::pack(&files(tree("2\n"))).unwrap());
+    trial.write(PATCH, &patch);
+
+    for theirs in ["mine\n", "a\n"] {
+        trial.write(edited, theirs);
+        assert!(trial.update(tree("3\n")).contains("held "));
+        assert_eq!([ROOT, edited, PATCH].map(|path| trial.read(path)), ["1\n", theirs, &patch]);
+    }
+    trial.git_apply(PATCH);
+    trial.delete(PATCH);
+    trial.update(tree("3\n"));
+    trial.expect(tree("3\n"));
+}
+
+#[test]
+fn an_edited_crate_that_leaves_the_handout_stays_whole() {
+    let (edited, unedited) = ("kvraft/src/lib.rs", "kvraft/src/a.rs");
+    let trial = Trial::new([(edited, "1\n"), (unedited, "1\n")]);
+    trial.write(edited, "mine");
+    assert!(trial.update([LAB_3]).contains("kept      kvraft/src: "));
+    trial.update([LAB_3]);
+    trial.expect([LAB_3, (edited, "mine"), (unedited, "1\n")]);
+}
+
+#[test]
+fn an_interrupted_update_keeps_a_hold() {
+    let edited = "raft/src/a.rs";
+    let tree = |ours| [(ROOT, ours), (edited, "a\n")];
+    for was_recorded in [false, true] {
+        let trial = Trial::new(tree("1\n"));
+        trial.write(edited, "mine");
+        let mut archive = tarball::pack(&files(tree("2\n"))).unwrap();
+        if was_recorded {
+            trial.update(tree("2\n"));
+            archive = fs::read(trial.path(PRISTINE)).unwrap();
+            trial.write(PRISTINE, tarball::pack(&files(tree("1\n"))).unwrap());
+        }
+        trial.write(UNFINISHED, archive);
+        assert!(trial.update(tree("3\n")).contains("held "));
+        assert_eq!([ROOT, edited].map(|path| trial.read(path)), ["1\n", "mine"]);
+
+        trial.write(edited, "a\n");
+        trial.write(ROOT, "2\n");
+        trial.update(tree("3\n"));
+        trial.expect(tree("3\n"));
     }
 }
 
@@ -342,8 +406,7 @@ fn a_lab_that_is_added_to_a_held_folder_is_no_edit() {
     let trial = Trial::new([LAB_3, (ROOT, LIB)]);
     trial.write(debug, "");
     trial.update([LAB_3, (ROOT, &later)]);
-    trial.commit();
-    trial.delete(held::PATCH);
+    trial.delete(PATCH);
     let with_6 = later.replace("mod state", "mod extensions;\nmod state");
     let tree = [LAB_3, LAB_6, (ROOT, &with_6), (EXTENSIONS, TODO)];
     trial.update(tree);
@@ -351,7 +414,7 @@ fn a_lab_that_is_added_to_a_held_folder_is_no_edit() {
 
     let outdated = trial.read(ROOT);
     trial.write(ROOT, outdated.replace("mod election;\n", ""));
-    assert_eq!(trial.update(tree), "  up to date\n");
+    assert!(trial.update(tree).contains("held "));
     trial.write(ROOT, outdated);
     trial.update(tree);
     trial.expect(tree);
@@ -385,7 +448,7 @@ fn a_new_labs_module_is_declared_once_in_a_rewritten_crate() {
 
 #[test]
 fn a_new_lab_replaces_an_old_stub_unless_it_has_work() {
-    for (stub, expected) in [("//! Old.\n", TODO), ("fn mine() {}\n", "fn mine() {}\n")] {
+    for (stub, expected) in [("//! Old.\n", TODO), ("//! Mine.\n", "//! Mine.\n")] {
         let trial = Trial::new([LAB_3, (ROOT, LIB), (EXTENSIONS, "//! Old.\n")]);
         trial.write(ROOT, "mod extensions;\n");
         trial.write(EXTENSIONS, stub);
@@ -397,7 +460,7 @@ fn a_new_lab_replaces_an_old_stub_unless_it_has_work() {
 
 #[test]
 fn a_supplied_crate_loses_its_notice_when_a_lab_extends_it() {
-    let supplied = [labworkspace::labs::NOT_GRADED, "mod extensions;\n"].concat();
+    let supplied = [labworkspace::labs::NOT_GRADED, "//!\nmod extensions;\n"].concat();
     let trial = Trial::new([LAB_3, (ROOT, &supplied)]);
     trial.write("raft/src/debug.rs", "");
     let said = trial.update([LAB_3, LAB_6, (EXTENSIONS, TODO), (ROOT, "mod extensions;\n")]);

@@ -78,8 +78,7 @@ impl<'a> Edits<'a> {
     pub(super) fn note(&self) -> Option<String> {
         let read = |path: &String| Some((path.clone(), fs::read(self.root.join(path)).ok()?));
         let present = self.pristine.keys().filter_map(read).collect();
-        let mut changes = changes::elsewhere(self.root, &self.pristine, &present, &self.labs);
-        changes::forget_outdated(&mut changes, self.root, &self.pristine, &present);
+        let changes = changes::elsewhere(self.root, &self.pristine, &present, &self.labs);
         let mut paths = changes
             .into_keys()
             .filter(|path| has_extension(path, "rs") || has_extension(path, "toml"));

@@ -1,11 +1,11 @@
 //! Finds the student's changes outside the folders that are submitted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use labworkspace::files::edits::is_unedited;
-use labworkspace::files::workspace::is_source_of;
-use labworkspace::files::{Files, has_extension, held};
+use labworkspace::files::workspace::{HELD, is_source_of};
+use labworkspace::files::{Files, has_extension};
 use labworkspace::labs::{BESIDE, Labs};
 
 use crate::commands::switch;
@@ -25,7 +25,7 @@ pub(crate) fn elsewhere(
     let verb = if written.len() == 1 { "is" } else { "are" };
     let only = format!("only {}/src {verb} handed in", written.join("/src and "));
     let mut changes = BTreeMap::new();
-    for path in pristine.keys().chain(present.keys()) {
+    for path in pristine.keys().filter(|path| !path.starts_with(HELD)).chain(present.keys()) {
         let is_supplied = |name: &&str| {
             is_source_of(name, path) || path.starts_with(&format!("{name}/{BESIDE}/"))
         };
@@ -45,36 +45,6 @@ pub(crate) fn elsewhere(
         changes.insert(path.clone(), what.to_owned());
     }
     changes
-}
-
-/// Removes from `changes` the files that are outdated rather than edited. An update leaves them behind while the
-/// student has edits elsewhere in their crate.
-pub(crate) fn forget_outdated(
-    changes: &mut BTreeMap<String, String>,
-    root: &Path,
-    pristine: &Files,
-    present: &Files,
-) {
-    if changes.is_empty() {
-        return;
-    }
-    let edits = |folders: &[&str]| {
-        let versions = held::versions(root, pristine, folders);
-        let mut edits = changes.clone();
-        edits.retain(|path, _| {
-            !versions.get(path).into_iter().flatten().any(|old| match (old, present.get(path)) {
-                (Some(old), Some(new)) => is_unedited(root, path, new, old),
-                (old, new) => old.is_none() && new.is_none(),
-            })
-        });
-        edits
-    };
-    let found = edits(&[]);
-    // A file that looks outdated may be a rollback.
-    let outdated = changes.keys().filter(|path| !found.contains_key(*path));
-    let outdated: BTreeSet<String> = outdated.map(|path| held::folder(path)).collect();
-    let outdated: Vec<&str> = outdated.iter().map(String::as_str).collect();
-    *changes = if outdated.is_empty() { found } else { edits(&outdated) };
 }
 
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
@@ -123,16 +93,10 @@ mod tests {
     use labworkspace::fixtures::files;
 
     #[test]
-    fn an_outdated_file_is_not_an_edit() {
-        let root = tempfile::tempdir().unwrap();
-        let change = |path| format!("--- a/{path}\n+++ b/{path}\n@@ -1 +1 @@\n-1\n+2\n");
-        let patch = change("old.rs") + &change("edited.rs");
-        std::fs::write(root.path().join(held::PATCH), patch).unwrap();
-        let pristine = files([("old.rs", "2\n"), ("edited.rs", "2\n")]);
-        let present = files([("old.rs", "1\n"), ("edited.rs", "mine\n")]);
-        let mut changes = elsewhere(root.path(), &pristine, &present, &Labs::default());
-        forget_outdated(&mut changes, root.path(), &pristine, &present);
-        assert!(changes.keys().eq(["edited.rs"]), "{changes:?}");
+    fn a_version_that_was_held_back_is_not_missing() {
+        let pristine = files([("a.rs", "1\n"), (".held/0/a.rs", "2\n")]);
+        let present = files([("a.rs", "1\n")]);
+        assert_eq!(elsewhere(Path::new("."), &pristine, &present, &Labs::default()), [].into());
     }
 
     #[test]
