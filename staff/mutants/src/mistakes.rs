@@ -62,9 +62,10 @@ impl Mistake {
     }
 }
 
-/// Returns the reference, and the other designs that these patches name.
+/// Returns the reference, and the other designs that the buggy ones among these patches name.
 pub(crate) fn designs(all: &[Mutant]) -> Vec<&str> {
-    let others: BTreeSet<&str> = all.iter().filter_map(|mutant| mutant.design.as_deref()).collect();
+    let bugs = all.iter().filter(|mutant| mutant.is_buggy());
+    let others: BTreeSet<&str> = bugs.filter_map(|mutant| mutant.design.as_deref()).collect();
     [REFERENCE].into_iter().chain(others).collect()
 }
 
