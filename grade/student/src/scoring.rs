@@ -1,24 +1,54 @@
 //! Runs the tests that count towards a score, for `points` and `submit`.
 
+use std::env;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use anyhow::{Context as _, Result};
 use labrecord::shell::MAKE;
 use labrecord::standing::rounded;
-use labrecord::{About, RunRecord, Verdict, ViewViolation};
+use labrecord::{RunRecord, Seed, Verdict, ViewViolation, words, wrap};
 use labscan::course::Course;
 use labscan::rubric::{self, Rubric};
 use labscan::scorecard::{self, Mark};
+use labsupervisor::remembered::{self, Remembered};
 use labworkspace::files::{Files, lenient, text};
 use labworkspace::labs::{Lab, Labs, test_names};
 
+use crate::hash;
+use crate::testing::cargo;
 use crate::testing::suite::TestBinary;
-use crate::testing::trial::run_each;
+use crate::testing::trial::run_seeds;
+
+/// The number of default seeds, which are those of `cargo test`.
+pub(crate) const SEEDS: u64 = 10;
+
+/// The number of fresh seeds on which `submit` runs each test, as the grader does by default.
+pub(crate) const FRESH_SEEDS: u64 = 20;
 
 pub(crate) struct Test {
     pub(crate) mark: Mark,
-    /// The first failing run, or the last run if all passed. `None` if the test has not run.
-    pub(crate) record: Option<RunRecord>,
+    /// The runs so far, starting with the default seeds.
+    pub(crate) runs: Vec<RunRecord>,
+}
+
+impl Test {
+    /// Returns the first failing run, or the last run if all passed. Returns `None` if the test has not run.
+    pub(crate) fn record(&self) -> Option<&RunRecord> {
+        self.failure().or(self.runs.last())
+    }
+
+    fn failure(&self) -> Option<&RunRecord> {
+        self.runs.iter().find(|run| run.verdict != Verdict::Pass)
+    }
+
+    /// Updates the mark, so that every run so far counts.
+    fn score(&mut self) {
+        let seconds: f64 = self.runs.iter().filter_map(|run| run.cpu_seconds).sum();
+        self.mark.seconds = seconds / self.runs.len().max(1) as f64;
+        self.mark.has_passed = !self.runs.is_empty() && self.failure().is_none();
+        self.mark.violation = self.runs.iter().find_map(|run| ViewViolation::of(run));
+    }
 }
 
 /// Reads the course settings, including the rubric, from the workspace at `root`.
@@ -64,50 +94,108 @@ pub(crate) fn list(
                 seconds: 0.0,
                 violation: None,
             };
-            tests.push(Test { mark, record: None });
+            tests.push(Test { mark, runs: Vec::new() });
         }
     }
     Ok(tests)
 }
 
-/// Runs each test on its first `seeds` seeds. Skips tests that have already failed, and tests that use real processes,
-/// which are too slow.
-pub(crate) fn run(tests: &mut [Test], seeds: u64, binary: &TestBinary) -> Result<()> {
-    let is_open = |test: &&mut Test| {
-        !test_names::is_real(&test.mark.about.test)
-            && (test.record.is_none() || test.mark.has_passed)
-    };
-    let open: Vec<&mut Test> = tests.iter_mut().filter(is_open).collect();
-    if open.is_empty() {
-        return Ok(());
-    }
-    let abouts: Vec<About> = open.iter().map(|test| test.mark.about.clone()).collect();
-    let records = run_each(&abouts, seeds, false, || binary.command())?;
+/// Runs the tests of one binary, and keeps the workspace's list of remembered seeds up to date.
+pub(crate) struct Runner<'a> {
+    pub(crate) root: &'a Path,
+    pub(crate) binary: &'a TestBinary,
+    /// `false` if `cargo test` builds other code than `binary` has. A seed that passes here may then still fail there.
+    pub(crate) may_forget: bool,
+    /// Ends the runs early. The marks are then meaningless.
+    pub(crate) stop: &'a AtomicBool,
+}
 
-    for Test { mark, record } in open {
-        let runs: Vec<&RunRecord> =
-            records.iter().filter(|run| run.test == mark.about.test).collect();
-        let failure = runs.iter().find(|run| run.verdict != Verdict::Pass);
-        mark.has_passed = failure.is_none();
-        mark.violation = runs.iter().find_map(|run| ViewViolation::of(run));
-        mark.seconds = runs.iter().filter_map(|run| run.cpu_seconds).sum::<f64>() / seeds as f64;
-        *record = failure.or(runs.last()).copied().cloned();
+impl Runner<'_> {
+    /// Scores the tests as `cargo test` does: they run on the default and remembered seeds, and only the former count.
+    pub(crate) fn score_on_default_seeds(&self, tests: &mut [Test]) -> Result<()> {
+        // Try one seed first, so that tests that fail immediately skip the remaining seeds.
+        self.run(tests, "1 seed", |test| vec![Seed::derived(test, 0)])?;
+        let others = |test: &str| (1..SEEDS).map(|n| Seed::derived(test, n)).collect();
+        self.run(tests, &format!("{} more seeds", SEEDS - 1), others)?;
+        tests.iter_mut().for_each(Test::score);
+
+        let remembered = self.remembered();
+        self.run(tests, "remembered seeds", |test| remembered.seeds(test))?;
+        for test in tests {
+            test.mark.fails_remembered_seed = test.mark.has_passed && test.failure().is_some();
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// Scores the tests on the default, remembered and fresh seeds. As in grading, any of them can cost the points.
+    pub(crate) fn score_on_all_seeds(&self, tests: &mut [Test]) -> Result<()> {
+        self.score_on_default_seeds(tests)?;
+        let secret = hash::secret()?;
+        let fresh = |test: &str| (0..FRESH_SEEDS).map(|n| hash::seed(&secret, test, n)).collect();
+        self.run(tests, &format!("{FRESH_SEEDS} fresh seeds"), fresh)?;
+        for test in tests {
+            test.mark.fails_remembered_seed = false;
+            test.score();
+        }
+        Ok(())
+    }
+
+    /// Runs each test on its `seeds`. Skips tests that have already failed, and tests that use real processes, which are
+    /// too slow.
+    fn run(&self, tests: &mut [Test], what: &str, seeds: impl Fn(&str) -> Vec<Seed>) -> Result<()> {
+        let mut open = Vec::new();
+        for test in tests.iter().filter(|test| test.failure().is_none()) {
+            open.push((&test.mark.about, seeds(&test.mark.about.test)));
+        }
+        open.retain(|(about, seeds)| !seeds.is_empty() && !test_names::is_real(&about.test));
+        if open.is_empty() || self.stop.load(Relaxed) {
+            return Ok(());
+        }
+        let mut records = run_seeds(&open, what, false, self.stop, || self.binary.command())?;
+
+        let remembered = self.remembered();
+        for test in tests {
+            let is_own = |run: &mut RunRecord| run.test == test.mark.about.test;
+            let runs: Vec<RunRecord> = records.extract_if(.., is_own).collect();
+            for run in runs.iter().filter(|run| self.may_forget && run.verdict == Verdict::Pass) {
+                remembered.forget(&run.test, run.seed);
+            }
+            // The list is bounded, so many failures of one bug would push out the seed of a rarer one.
+            if let Some(failure) = runs.iter().find(|run| run.verdict != Verdict::Pass) {
+                remembered.remember(failure);
+            }
+            test.runs.extend(runs);
+        }
+        Ok(())
+    }
+
+    fn remembered(&self) -> Remembered {
+        Remembered::new(&self.root.join(cargo::target(self.root)).join("lab"), [])
+    }
 }
 
 /// Returns the results (`Mark`s) of the tests that have been run.
 pub(crate) fn marks<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Vec<&'a Mark> {
-    tests.into_iter().filter(|test| test.record.is_some()).map(|test| &test.mark).collect()
+    tests.into_iter().filter(|test| !test.runs.is_empty()).map(|test| &test.mark).collect()
 }
 
 /// Returns the lines to print next to the score of these tests.
 pub(crate) fn notes(tests: &[&Test], course: &Course) -> String {
-    let notes = scorecard::notes(marks(tests.iter().copied()), &course.rubric);
-    let not_run = tests.iter().filter(|test| test.record.is_none());
+    let notes = scorecard::notes(marks(tests.iter().copied()), &course.rubric)
+        + &ignored_variables().unwrap_or_default();
+    let not_run = tests.iter().filter(|test| test.runs.is_empty());
     let points = rounded(not_run.map(|test| test.mark.points).sum());
     if points <= 0.0 {
         return notes;
     }
     format!("{notes}Not included: {points} points for the tests that `{MAKE} real` runs.\n")
+}
+
+/// Returns a line that names the `LAB_` variables which are set. The tests run without them, as they do in grading.
+fn ignored_variables() -> Option<String> {
+    let set = env::vars_os().filter(|(_, value)| !value.is_empty());
+    let mut names: Vec<String> = set.map(|(name, _)| name.display().to_string()).collect();
+    names.retain(|name| name.starts_with("LAB_") && name != remembered::VARIABLE);
+    let note = format!("This command ignores {}.", words::list(&names));
+    (!names.is_empty()).then(|| wrap(&note, 2) + "\n")
 }

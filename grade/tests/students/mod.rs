@@ -2,6 +2,7 @@
 
 mod handout;
 mod hidden;
+mod honesty;
 mod labs;
 mod learner;
 mod mistakes;

@@ -31,7 +31,7 @@ impl Mark {
         if self.has_passed && self.forfeit.is_none() { self.points } else { 0.0 }
     }
 
-    fn passes_all_seeds(&self) -> bool {
+    pub fn passes_all_seeds(&self) -> bool {
         self.has_passed && !self.fails_remembered_seed
     }
 

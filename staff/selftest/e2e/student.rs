@@ -100,7 +100,10 @@ fn finished_work_passes_and_is_submitted() {
     terminal.run("cargo test 3A", 0).has("make sweep PART=3A").has("Points: 15 of 15 in 3A");
     terminal.run("make sweep PART=3A RUNS=1", 0).has("Every run passed").lacks("pass rate");
     labs.ok("make sweep ONLY=3A RUNS=1").has("Every run passed").has("pass rate");
-    terminal.run("make points", 0).has("Lab 3 100 of 100");
+    terminal
+        .run("make points", 0)
+        .has("Lab 3 100 of 100")
+        .has("3B microseconds to commit a command");
     terminal.run("make submit", 0).has("submission.tar.gz");
     let submitted = labs.ok(&format!("tar -xzOf submission.tar.gz {ELECTION}"));
     assert_eq!(submitted.0, labs.read(ELECTION));

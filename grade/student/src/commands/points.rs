@@ -2,12 +2,14 @@
 
 mod advice;
 mod edits;
+mod goals;
 mod stand_ins;
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::atomic::AtomicBool;
 
 use anyhow::Result;
 use labrecord::About;
@@ -20,11 +22,9 @@ use labworkspace::labs::{Lab, Labs};
 use self::edits::Edits;
 use super::switch;
 use crate::print::print;
-use crate::scoring::{self, Test};
+use crate::scoring::{self, Runner, SEEDS, Test};
 use crate::testing::cargo::{Build, CompileError};
-
-/// The number of seeds that a test must pass, the same as in `cargo test`.
-const SEEDS: u64 = 10;
+use crate::testing::sources;
 
 /// The student's progress in one lab.
 struct Standing<'a> {
@@ -47,7 +47,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         if lab.crates.iter().any(|name| supplied.contains(&&**name)) {
             continue;
         }
-        let built = match build.tests_of(lab) {
+        let built = match sources::current_tests(&build, lab, &labs) {
             Err(error) if stand_ins::may_help(&error, lab, &labs, &build.root) => {
                 stand_ins::tests_of(lab, &labs, &build.root)
             }
@@ -84,9 +84,9 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let mut standings = Vec::new();
     for (mut standing, binary) in builds {
         if let (Ok(tests), Some(binary)) = (&mut standing.tests, binary) {
-            // Try one seed first, so that tests that fail immediately skip the remaining seeds.
-            scoring::run(tests, 1, &binary)?;
-            scoring::run(tests, SEEDS, &binary)?;
+            let stop = &AtomicBool::new(false);
+            Runner { root: &build.root, binary: &binary, may_forget: true, stop }
+                .score_on_default_seeds(tests)?;
             if !course.has_grader() {
                 // Without a grader there is no time limit. Clear the measured times to suppress the warning about slow
                 // tests.
@@ -107,6 +107,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             + "\n"),
     );
     print(&passed_tests(&standings, &course));
+    print(&goals::table(&standings)?);
     print(&advice::references(&standings, &build.root).unwrap_or_default());
     print(&advice::next_step(&standings, &course));
     print(&advice::more_labs(&labs, &build.root).unwrap_or_default());
@@ -141,13 +142,23 @@ fn table(standings: &[Standing]) -> Result<String, fmt::Error> {
                 points(marks.iter().copied().filter(|mark| mark.about.part == *part));
             write!(text, "    {part} {earned:>2}/{worth:<2}")?;
         }
-        writeln!(text)?;
+        text.truncate(text.trim_end().len());
+        writeln!(text, "{}", caveat(&marks))?;
     }
-    let (earned, worth) = points(scoring::marks(
-        standings.iter().flat_map(|standing| standing.tests.iter().flatten()),
-    ));
-    writeln!(text, "total   {earned:>3} of {worth:>3}    on the {SEEDS} seeds of `cargo test`")?;
+    let marks =
+        scoring::marks(standings.iter().flat_map(|standing| standing.tests.iter().flatten()));
+    let (caveat, (earned, worth)) = (caveat(&marks), points(marks));
+    writeln!(
+        text,
+        "total   {earned:>3} of {worth:>3}    on the {SEEDS} seeds of `cargo test`{caveat}"
+    )?;
     Ok(text)
+}
+
+/// Returns the end of a line of points, which must not look like plain full marks if a test is known to fail.
+fn caveat(marks: &[&Mark]) -> &'static str {
+    let has_one = marks.iter().any(|mark| mark.fails_remembered_seed);
+    if has_one { "; a remembered seed fails" } else { "" }
 }
 
 /// Reports how many tests pass in each lab that the student has started, using the same wording as `cargo test`.

@@ -1,7 +1,7 @@
 //! `grade submit`: checks a student's work the way the grader will, and packages it.
 //!
-//! The grader uses only the `src` folders of the labs' crates. If the student has changed anything else, this command
-//! copies those folders into a pristine handout and works there. The command always runs every graded test once.
+//! The grader uses only the `src` folders of the labs' crates. This command builds them in a pristine handout, writes the
+//! archive, and then runs every graded test on the default, remembered and fresh seeds.
 //!
 //! Students thus learn early if their work depends on a change that the grader will discard. The grader discards
 //! changes outside the `src` folders. It also replaces some crates with the staff's version, so additions to those
@@ -15,24 +15,30 @@ use std::fmt::{self, Write as _};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::atomic::Ordering::Relaxed;
 
-use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::shell::MAKE;
-use labrecord::{RunRecord, Verdict, words};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use labrecord::shell;
+use labrecord::{RunRecord, Verdict, words, wrap};
+use labscan::course::Course;
 use labscan::scorecard;
 use labscan::work::{UNUSED, Work};
 use labworkspace::files::workspace::{self, PRISTINE};
 use labworkspace::files::{has_extension, tarball};
-use labworkspace::labs::Labs;
 use labworkspace::labs::test_names::crate_and_part;
+use labworkspace::labs::{Labs, Place};
 
-use self::rehearsal::{Outcome, Rehearsal};
-use super::scan;
+use self::rehearsal::{Outcome, Rehearsal, Suite};
+use super::{scan, switch};
 use crate::print::print;
-use crate::scoring::{self, Test};
+use crate::scoring::{self, FRESH_SEEDS, Runner, SEEDS, Test};
+use crate::testing::process;
 
 /// The maximum number of scan findings to show.
 const MAX_FINDINGS: usize = 10;
+
+/// The exit code after Ctrl-C, as shells report it.
+const INTERRUPTED: u8 = 130;
 
 /// Check your work the way the grader will, and package it for submission.
 #[derive(Debug, clap::Args)]
@@ -42,18 +48,75 @@ pub struct Options {
     out: PathBuf,
 }
 
-/// Checks and packages the work. Failing tests are not an error, because students submit one part at a time.
+/// A submission whose archive has been written, and whose tests are ready to run.
+struct Packed {
+    course: Course,
+    outcome: Outcome,
+    /// `true` if the student has changed nothing that the grader would discard.
+    is_as_graded: bool,
+}
+
+/// Packages and tests the work. Failing tests are not an error, because students submit one part at a time.
 ///
 /// If a lab is rejected or cannot be tested, the exit code is 1, but the archive is still written so that the other
 /// labs can be submitted.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
+    let out = options.out.display();
+    let has_older = has_earlier_submission(&options.out)?;
+    let Packed { course, outcome, is_as_graded } = pack(&options.out, root).map_err(|error| {
+        if has_older {
+            anyhow!("{error:#}\n\n{out} is from an earlier run, and has not been updated.")
+        } else {
+            error
+        }
+    })?;
+
+    let stop = process::stop_at_signals()?;
+    let mut all = Vec::new();
+    for Suite { binary, mut tests, has_same_crates } in outcome.suites {
+        let may_forget = is_as_graded && has_same_crates;
+        Runner { root: &course.root, binary: &binary, may_forget, stop: &stop }
+            .score_on_all_seeds(&mut tests)?;
+        all.extend(tests);
+    }
+    all.sort_by(|a, b| a.mark.about.part.cmp(&b.mark.about.part));
+
+    let is_interrupted = stop.load(Relaxed);
+    if is_interrupted {
+        print(&format!("\nInterrupted. {out} is complete, but has not been fully tested.\n"));
+    } else {
+        print(&table(&all)?);
+        print(&scoring::notes(&Vec::from_iter(&all), &course));
+        print(&scorecard::scores(scoring::marks(&all), &course).points());
+    }
+    for warning in outcome.warnings {
+        print(&format!("\nwarning: {warning}\n\n"));
+    }
+    if !outcome.to_fix.is_empty() {
+        print(&format!(
+            "error: {} would be rejected or could not be tested. The archive was created, \
+             but review the problems above before submitting it.\n",
+            words::list(outcome.to_fix)
+        ));
+        return Ok(ExitCode::FAILURE);
+    }
+    Ok(if is_interrupted { INTERRUPTED.into() } else { ExitCode::SUCCESS })
+}
+
+/// Reads the work once, builds it, and writes it to the archive `out`.
+fn pack(out: &Path, root: &Path) -> Result<Packed> {
     let root = workspace::find(root)?;
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; this command needs a complete handout"))?;
     let pristine = tarball::unpack(&pristine).context(PRISTINE)?;
-    let labs = Labs::of(&pristine)?.as_announced();
+    let mut labs = Labs::of(&pristine)?.as_announced();
     let course = scoring::pristine_course(&root, &labs, &pristine)?;
-    ensure_replaceable(&options.out)?;
+    if !course.has_grader() {
+        // No grader will replace the learner's crates, so their own choice decides.
+        let mut own = labs.placed(Place::Beside);
+        own.retain(|name| !switch::in_use(&root, &labs).contains(name));
+        labs = labs.clone().with_own(&own);
+    }
     let mut submission = Work::read(&root, &labs.crates())?;
     let first = labs.first_crates();
     if !first.iter().any(|name| submission.has(name)) {
@@ -82,45 +145,28 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     scan::report(&course, &submission, &labs, MAX_FINDINGS);
     print(&replacements(&labs, &submission));
 
-    let rehearsal = Rehearsal {
-        course: &course,
-        labs: &labs,
-        pristine: &pristine,
-        submission: &submission,
-        is_as_graded,
-        untouched: &untouched,
-    };
-    let Outcome { tests, compiles, failed, warnings, to_fix } = rehearsal.run()?;
-    if !compiles && let Some((_, why)) = failed.first() {
+    let pristine = changes::as_checked_out(&root, &pristine, &present);
+    let rehearsal =
+        Rehearsal { course: &course, labs: &labs, pristine: &pristine, submission: &submission };
+    let outcome = rehearsal.build_all()?;
+    if !outcome.compiles
+        && let Some((_, why)) = outcome.failed.first()
+    {
         bail!("no archive created: your work {why}");
     }
-    for labs in failed.chunk_by(|(_, a), (_, b)| a == b) {
+    for labs in outcome.failed.chunk_by(|(_, a), (_, b)| a == b) {
         let titles: Vec<&str> = labs.iter().map(|(title, _)| &**title).collect();
         print(&format!("{} cannot be tested: your work {}\n\n", titles.join(", "), labs[0].1));
     }
-    print(&table(&tests)?);
-    print(&scoring::notes(&Vec::from_iter(&tests), &course));
-    print(&scorecard::scores(scoring::marks(&tests), &course).points());
-    for warning in warnings {
-        print(&format!("\nwarning: {warning}\n\n"));
-    }
 
     let packed = tarball::pack(&submission.files)?;
-    let size = packed.len();
-    fs::write(&options.out, &packed).with_context(|| options.out.display().to_string())?;
-    print(&format!("{}: {size} bytes, containing\n", options.out.display()));
+    fs::write(out, &packed).with_context(|| out.display().to_string())?;
+    print(&format!("{}: {} bytes, containing\n", out.display(), packed.len()));
     for (path, contents) in &submission.files {
         print(&format!("  {:>8} {path}\n", contents.len()));
     }
-    if to_fix.is_empty() {
-        return Ok(ExitCode::SUCCESS);
-    }
-    let labs = words::list(to_fix);
-    print(&format!(
-        "error: {labs} would be rejected or could not be tested. The archive was created, \
-         but review the problems above before submitting it.\n"
-    ));
-    Ok(ExitCode::FAILURE)
+    print("Testing the archive. Ctrl-C ends the tests and keeps it.\n");
+    Ok(Packed { course, outcome, is_as_graded })
 }
 
 /// Returns the crates to put in the archive: the student's crates for each started lab and for its prerequisites.
@@ -137,10 +183,10 @@ fn handed_in<'a>(labs: &'a Labs, untouched: &[&str]) -> Vec<&'a str> {
     if crates.is_empty() { labs.written() } else { crates }
 }
 
-/// Fails if `out` is a non-empty file other than an earlier submission.
-fn ensure_replaceable(out: &Path) -> Result<()> {
+/// Returns `true` if `out` is an earlier submission. Fails if it is any other non-empty file.
+fn has_earlier_submission(out: &Path) -> Result<bool> {
     if !fs::metadata(out).is_ok_and(|file| file.is_file() && file.len() > 0) {
-        return Ok(());
+        return Ok(false);
     }
     let files = tarball::unpack(&fs::read(out).with_context(|| out.display().to_string())?);
     let is_source =
@@ -150,7 +196,7 @@ fn ensure_replaceable(out: &Path) -> Result<()> {
         "{} already exists and is not an earlier submission; move it or choose another --out",
         out.display()
     );
-    Ok(())
+    Ok(true)
 }
 
 /// Returns a line for each submitted lab that is graded with the staff's version of a crate instead of the student's.
@@ -176,9 +222,11 @@ fn replacements(labs: &Labs, submission: &Work) -> String {
 }
 
 fn table(tests: &[Test]) -> Result<String, fmt::Error> {
-    let records: Vec<&RunRecord> = tests.iter().filter_map(|test| test.record.as_ref()).collect();
-    let mut text =
-        format!("results with one seed per graded test (use `{MAKE} sweep` for more):\n");
+    let records: Vec<&RunRecord> = tests.iter().filter_map(Test::record).collect();
+    let seeds = format!(
+        "results on the {SEEDS} seeds of `cargo test`, remembered seeds and {FRESH_SEEDS} fresh seeds:"
+    );
+    let mut text = wrap(&seeds, 2) + "\n";
     let part = |record: &RunRecord| {
         crate_and_part(&record.test).map(|(lab, part)| format!("{lab} {part}"))
     };
@@ -198,6 +246,10 @@ fn table(tests: &[Test]) -> Result<String, fmt::Error> {
                 0 => writeln!(text, "    {}: {title}", tests[0])?,
                 more => writeln!(text, "    {} and {more} more: {title}", tests[0])?,
             }
+        }
+        let mut bugs = group.iter().filter(|record| !record.is_unwritten());
+        if let Some(report) = bugs.find_map(|record| record.report.as_ref()) {
+            writeln!(text, "    rerun: {}", shell::local(&report.rerun))?;
         }
     }
     Ok(text)

@@ -6,6 +6,7 @@ pub mod coverage;
 pub mod parallel;
 pub mod process;
 pub mod shard;
+pub(crate) mod sources;
 pub mod suite;
 pub mod tally;
 pub mod trial;

@@ -19,6 +19,10 @@ use super::suite::TestBinary;
 pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<TestBinary> {
     let target = std::path::absolute(cargo::target(root))?;
     let copy = Build { root: target.join("variant") };
+    // Another command must not replace the files during the build.
+    fs::create_dir_all(&target)?;
+    let lock = File::create(target.join("variant.lock"))?;
+    let _ = lock.lock(); // some file systems have no locks
     workspace::write(files, &copy.root)?;
 
     let packages = Packages::of(files)?.0;
@@ -26,8 +30,10 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<Te
     let package_of =
         |path: &str| packages.keys().rfind(|folder| Path::new(path).starts_with(folder));
     // The packages in `apart` must not reuse the original workspace's build. The student's crates are always among
-    // them, because a crate's debug information contains the paths of its source files.
+    // them, because a crate's debug information contains the paths of its source files. So are the tests, which
+    // depend on those crates and have to be rebuilt anyway.
     let mut apart = BTreeSet::from_iter(crates_of(labs.all()));
+    apart.insert(&lab.tests);
     for (path, contents) in files {
         if fs::read(root.join(path)).ok().as_ref() != Some(contents) {
             apart.extend(package_of(path).map(String::as_str));

@@ -41,7 +41,7 @@ pub(super) fn next_step(standings: &[Standing], course: &Course) -> String {
     let mut unfinished: Vec<&String> = Vec::new();
     let mut steps = String::new();
     for (lab, tests) in compiled {
-        let records: Vec<&RunRecord> = tests.iter().flat_map(|test| &test.record).collect();
+        let records: Vec<&RunRecord> = tests.iter().filter_map(|test| test.record()).collect();
         let is_mits = |test: &str| lab.mit.iter().any(|mit| mit == test);
         if let Some(first) = failures_in_order(&records, &is_mits).first() {
             if !lab.needs.iter().any(|name| unfinished.contains(&name)) {
@@ -63,9 +63,16 @@ pub(super) fn next_step(standings: &[Standing], course: &Course) -> String {
 
 /// Returns the tests of a lab that a student needs to pass. If the whole lab is worth no points, all its tests are
 /// required, because later labs build on the lab.
-fn required(tests: &[Test]) -> Vec<&Test> {
+pub(super) fn required(tests: &[Test]) -> Vec<&Test> {
     let is_graded = tests.iter().any(|test| test.mark.points > 0.0);
     tests.iter().filter(|test| !is_graded || !test.mark.is_optional()).collect()
+}
+
+/// Returns `true` if `part` has tests among the `required` ones, and they all pass.
+pub(super) fn is_finished(part: &str, required: &[&Test]) -> bool {
+    let mut tests = required.iter().filter(|test| test.mark.about.part == part).peekable();
+    tests.peek().is_some()
+        && tests.all(|test| test.mark.passes_all_seeds() && test.mark.forfeit.is_none())
 }
 
 /// Returns advice on how to work on a failing part. `first` is the failure in that part that should be fixed first.
@@ -82,7 +89,7 @@ fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> Strin
     };
     format!(
         "next: {} of {} tests in part {part} fail; start with {test}\n{}  rerun      {}\n{read}",
-        tests.clone().filter(|test| !test.mark.has_passed).count(),
+        tests.clone().filter(|test| !test.mark.passes_all_seeds()).count(),
         tests.count(),
         excerpt(&report.title),
         shell::local(&report.rerun)
@@ -116,11 +123,8 @@ pub(super) fn references(standings: &[Standing], root: &Path) -> Option<String> 
 
 fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String> {
     let tests = required(tests.as_ref().ok()?);
-    let (passed, open): (Vec<&String>, Vec<&String>) = lab.parts.iter().partition(|part| {
-        let mut of_part = tests.iter().filter(|test| test.mark.about.part == **part).peekable();
-        of_part.peek().is_some()
-            && of_part.all(|test| test.mark.has_passed && test.mark.forfeit.is_none())
-    });
+    let (passed, open): (Vec<&String>, Vec<&String>) =
+        lab.parts.iter().partition(|part| is_finished(part, &tests));
     let folders: Vec<_> = lab.crates.iter().map(|name| source.join(name).join("src")).collect();
     // `source` is the raftlab clone from which the learner's folder was created. It may since have been moved or
     // deleted, so check that the reference solution is still there.

@@ -47,6 +47,18 @@ pub(crate) fn elsewhere(
     changes
 }
 
+/// Returns the handout, with the student's copy of each file that differs only in line endings or formatting. A build
+/// of these files can reuse the student's build of the harness.
+pub(super) fn as_checked_out(root: &Path, pristine: &Files, present: &Files) -> Files {
+    let mut files = pristine.clone();
+    for (path, ours) in files.iter_mut().filter(|(path, _)| !path.starts_with(HELD)) {
+        if let Some(new) = present.get(path).filter(|new| is_unedited(root, path, new, ours)) {
+            ours.clone_from(new);
+        }
+    }
+    files
+}
+
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
 /// New files do not count, because they are not compiled until an existing file refers to them.
 pub(super) fn untouched_crates<'a>(

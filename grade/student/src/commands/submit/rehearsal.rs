@@ -1,4 +1,7 @@
-//! A dry run of grading: builds and tests each lab with the same crates that the grader would use.
+//! A dry run of grading: builds each lab with the same crates that the grader would use.
+//!
+//! Every build is in a copy of the handout, to which the submission is written from memory. So it has exactly the bytes
+//! that are packed, whatever the student edits meanwhile, and whatever the times of their files.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +11,11 @@ use labscan::course::Course;
 use labscan::dependencies::correct_advice;
 use labscan::work::Work;
 use labworkspace::files::{Files, workspace};
-use labworkspace::labs::{Labs, Place, Recipe, crates_of};
+use labworkspace::labs::{Labs, Place, Recipe};
 
 use crate::commands::{scan, switch};
-use crate::print::print;
 use crate::scoring::{self, Test};
-use crate::testing::cargo::{Build, CompileError};
+use crate::testing::cargo::CompileError;
 use crate::testing::suite::PinnedBinary;
 use crate::testing::variant;
 
@@ -23,16 +25,11 @@ pub(super) struct Rehearsal<'a> {
     pub(super) labs: &'a Labs,
     pub(super) pristine: &'a Files,
     pub(super) submission: &'a Work,
-    /// `true` if the student has changed nothing outside the submitted sources, so that their folder matches what the
-    /// grader would build.
-    pub(super) is_as_graded: bool,
-    /// The crates that the student has not started, and that are therefore still skeletons.
-    pub(super) untouched: &'a [&'a str],
 }
 
 #[derive(Default)]
 pub(super) struct Outcome {
-    pub(super) tests: Vec<Test>,
+    pub(super) suites: Vec<Suite>,
     /// `true` if the grader would be able to build at least one lab.
     pub(super) compiles: bool,
     /// The title of each lab that the grader would fail to build, and the reason.
@@ -41,6 +38,14 @@ pub(super) struct Outcome {
     pub(super) warnings: Vec<String>,
     /// The titles of the labs that the grader would reject, or that could not be tested.
     pub(super) to_fix: BTreeSet<String>,
+}
+
+/// A test binary, and the tests to run in it.
+pub(super) struct Suite {
+    pub(super) binary: PinnedBinary,
+    pub(super) tests: Vec<Test>,
+    /// `true` if the binary takes the same crates from the staff as `cargo test` does in the student's folder.
+    pub(super) has_same_crates: bool,
 }
 
 /// A test binary, or the reason why the build failed.
@@ -57,7 +62,7 @@ struct Ready<'a> {
 }
 
 impl Rehearsal<'_> {
-    pub(super) fn run(&self) -> Result<Outcome> {
+    pub(super) fn build_all(&self) -> Result<Outcome> {
         let mut outcome = Outcome::default();
         let mut left = self.labs.recipes();
         left.retain(|recipe| scan::is_handed_in(recipe, self.submission));
@@ -89,10 +94,9 @@ impl Rehearsal<'_> {
                 test.mark.forfeit.clone_from(forfeit);
                 tests.push(test);
             }
-            scoring::run(&mut tests, 1, &binary)?;
-            outcome.tests.extend(tests);
+            let has_same_crates = self.has_same_crates(&built);
+            outcome.suites.push(Suite { binary, tests, has_same_crates });
         }
-        outcome.tests.sort_by(|a, b| a.mark.about.part.cmp(&b.mark.about.part));
         outcome.failed.reverse();
         Ok(outcome)
     }
@@ -161,35 +165,19 @@ impl Rehearsal<'_> {
         if let Some(why) = self.assess(recipe).why_unbuildable() {
             return Ok(Err(why));
         }
-        let built = if self.is_in_place(recipe) {
-            Build { root: self.course.root.clone() }.tests_of(recipe.lab)
-        } else {
-            let mut sources = workspace::sources(&self.submission.files, &recipe.students);
-            sources.extend(self.labs.staffs_sources(self.pristine, &recipe.staffs)?);
-            let files = workspace::overlay(self.pristine, &sources);
-            print(&format!("building {} in a clean copy of the handout\n", recipe.title()));
-            variant::tests_of(recipe.lab, self.labs, &files, &self.course.root)
-        };
-        match built {
+        let mut sources = workspace::sources(&self.submission.files, &recipe.students);
+        sources.extend(self.labs.staffs_sources(self.pristine, &recipe.staffs)?);
+        let files = workspace::overlay(self.pristine, &sources);
+        match variant::tests_of(recipe.lab, self.labs, &files, &self.course.root) {
             Err(error) if error.is::<CompileError>() => Ok(Err(correct_advice(&error.to_string()))),
             built => built?.pin().map(Ok),
         }
     }
 
-    /// Returns `true` if the student's folder already has exactly the code that `recipe` calls for. The tests can then
-    /// be built in that folder, which is faster than building them in a clean copy.
-    fn is_in_place(&self, recipe: &Recipe) -> bool {
-        let switched = switch::in_use(&self.course.root, self.labs);
-        let hosted = self.labs.hosted_by(recipe.lab);
-        let is_as_wanted = |name: &str| {
-            if switched.contains(&name) || self.labs.place_of(name) == Some(Place::Src) {
-                recipe.staffs.contains(&name)
-            } else if recipe.students.contains(&name) {
-                self.submission.has(name)
-            } else {
-                !recipe.staffs.contains(&name) && self.untouched.contains(&name)
-            }
-        };
-        self.is_as_graded && crates_of(self.labs.used_by(hosted)).into_iter().all(is_as_wanted)
+    fn has_same_crates(&self, recipe: &Recipe) -> bool {
+        let mut supplied = switch::in_use(&self.course.root, self.labs);
+        supplied.extend(self.labs.placed(Place::Src));
+        recipe.staffs.iter().all(|name| supplied.contains(name))
+            && recipe.students.iter().all(|name| !supplied.contains(name))
     }
 }
