@@ -42,8 +42,8 @@ pub(crate) fn touch(path: &Path) -> io::Result<()> {
 /// Equal sources are not enough: `cargo test` may have built an edit that was then undone.
 pub(crate) fn current_tests(build: &Build, lab: &Lab, labs: &Labs) -> Result<TestBinary> {
     let root = &build.root;
-    let labs =
-        labs.clone().choose(&Vec::from_iter(labs.hosted_by(lab).map(|lab| lab.name.clone())))?;
+    let hosted: Vec<String> = labs.hosted_by(lab).map(|lab| lab.name.clone()).collect();
+    let labs = labs.clone().choose(&hosted)?;
     let sources: String = read(root, &labs).values().map(|file| checksum(file) + "\n").collect();
     let stamp_of = |binary: &TestBinary| -> Result<String> {
         Ok(format!("{:?}\n{sources}", fs::metadata(&binary.path)?.modified()?))

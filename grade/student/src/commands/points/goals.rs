@@ -11,10 +11,10 @@ use crate::scoring::{SEEDS, Test};
 const GOALS: &str = include_str!("goals.tsv");
 
 fn goals() -> impl Iterator<Item = [&'static str; 4]> {
-    GOALS.lines().filter_map(|line| Vec::from_iter(line.split('\t')).try_into().ok())
+    GOALS.lines().filter_map(|line| line.split('\t').collect::<Vec<_>>().try_into().ok())
 }
 
-/// Returns the mean of a measurement over these runs, or `None` if a run lacks it.
+/// Returns the mean of a measurement over the default seeds, which come first in `runs`, or `None` if a run lacks it.
 fn mean(runs: &[RunRecord], measurement: &str) -> Option<f64> {
     let value = |run: &RunRecord| match measurement {
         "milliseconds" => Some(run.virtual_seconds * 1000.0),
@@ -22,7 +22,8 @@ fn mean(runs: &[RunRecord], measurement: &str) -> Option<f64> {
         "bytes" => Some(run.bytes as f64),
         budget => run.budgets.get(budget).map(|(spent, _)| *spent as f64),
     };
-    Some(runs.iter().map(value).sum::<Option<f64>>()? / runs.len() as f64)
+    let total: Option<f64> = runs.iter().zip(0..SEEDS).map(|(run, _)| value(run)).sum();
+    Some(total? / SEEDS as f64)
 }
 
 /// Formats the goals of the finished parts. Returns an empty string if there are none.
@@ -33,7 +34,7 @@ pub(super) fn table(standings: &[Standing]) -> Result<String, fmt::Error> {
     for [name, measurement, label, reference] in goals() {
         if let Some(Test { mark, runs }) = tests.iter().find(|test| test.mark.about.test == name)
             && advice::is_finished(&mark.about.part, &tests)
-            && let Some(yours) = runs.get(..SEEDS as usize).and_then(|runs| mean(runs, measurement))
+            && let Some(yours) = mean(runs, measurement)
         {
             writeln!(rows, "  {}  {label:<44}{yours:>10.0}{reference:>11}", mark.about.part)?;
         }
