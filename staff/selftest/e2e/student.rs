@@ -11,7 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use snapbox::{assert_data_eq, file};
 
 use crate::repository;
-use crate::terminal::Terminal;
+use crate::terminal::{CTRL_C, Terminal};
 use testkit::{Edit, Folder, Output};
 
 const ELECTION: &str = "raft/src/election.rs";
@@ -94,12 +94,29 @@ fn a_report_leads_to_a_rerun_a_timeline_and_a_debugger() {
 
 #[test]
 #[ignore = "end to end"]
+fn watching_reports_a_bug_as_soon_as_it_is_saved() {
+    let labs = my_labs();
+    let mut terminal = Terminal::open(&labs);
+    terminal.start("make watch PART=3A");
+    terminal.wait_for("runs passed").has("Points: 15 of 15 in 3A");
+    let bug = on_request_vote(&labs, "self.voted_for = None;");
+    terminal.wait_for("Save a file to test 3A again").has("two leaders in one term");
+    let edit = on_request_vote(&labs, "let _still_wrong = ();");
+    terminal.wait_for("running 1 test\n").has("Testing raft_3A::");
+    drop((edit, bug));
+    terminal.wait_for("runs passed").lacks("two leaders in one term");
+    terminal.press(CTRL_C);
+    terminal.wait_for("]$");
+}
+
+#[test]
+#[ignore = "end to end"]
 fn finished_work_passes_and_is_submitted() {
     let labs = my_labs();
     let mut terminal = Terminal::open(&labs);
     terminal.run("cargo test 3A", 0).has("make sweep PART=3A").has("Points: 15 of 15 in 3A");
     terminal.run("make sweep PART=3A RUNS=1", 0).has("Every run passed").lacks("pass rate");
-    labs.ok("make sweep ONLY=3A RUNS=1").has("Every run passed").has("pass rate");
+    labs.ok("make sweep ONLY=3A RUNS=1").has("Every run passed").lacks("pass rate");
     terminal
         .run("make points", 0)
         .has("Lab 3 100 of 100")

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use labworkspace::files::read_json;
 
 use super::sweep;
 use crate::print::print;
-use crate::testing::tally::Sweep;
+use crate::testing::tally::{Sweep, VERSION};
 
 /// Merge the shards of a sweep or grading run and print the combined result.
 #[derive(Debug, clap::Args)]
@@ -25,6 +25,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     let mut whole: Option<Sweep> = None;
     for file in &options.files {
         let part: Sweep = read_json(file)?;
+        ensure!(part.version <= VERSION, "{} was written by a newer release", file.display());
         match &mut whole {
             Some(whole) => whole.merge(part).with_context(|| file.display().to_string())?,
             None => whole = Some(part),

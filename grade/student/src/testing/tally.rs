@@ -2,11 +2,13 @@
 //!
 //! Times are whole microseconds, so that totals do not depend on the order in which runs end.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 
 use anyhow::{Result, ensure};
-use labrecord::{About, Record, Report, Seed, Verdict, effort_line, shell};
+use labrecord::{About, Record, Report, RunRecord, SHOWN_BY_VIEW, Seed, Verdict};
+use labrecord::{command_line, effort_line, shell, wrap};
 use serde::{Deserialize, Serialize};
 
 use super::binomial::{self, upper_bound};
@@ -17,13 +19,22 @@ use crate::hash;
 /// The default number of seeds per test in a grading run. `grade.toml` can override it.
 pub const GRADED_SEEDS: u64 = 20;
 
+/// The version of a result file. Version 1 has no number, and neither variables nor warnings.
+pub const VERSION: u32 = 2;
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
+    #[serde(default = "first_version")]
+    pub version: u32,
     pub plan: Plan,
     pub shards: BTreeSet<Shard>,
     /// `true` if a signal, the time limit or a failure ended the sweep before all of its runs were done.
     pub cut_short: bool,
     pub tests: BTreeMap<String, Tally>,
+}
+
+fn first_version() -> u32 {
+    1
 }
 
 /// The settings that all shards of a sweep must share.
@@ -36,6 +47,9 @@ pub struct Plan {
     /// `cargo test` uses, and continues that sequence.
     #[serde(default)]
     pub fresh: Option<String>,
+    /// The `LAB_` variables that apply to every run.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +66,34 @@ pub struct Tally {
     #[serde(default)]
     pub situations: Situations,
     pub groups: BTreeMap<String, Group>,
+    /// The warnings of the runs that passed, keyed by their first sentence: a prefix for the kind, and a title.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub warnings: BTreeMap<String, Warned>,
+}
+
+/// The runs of one test that passed with the same warning.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warned {
+    pub runs: u64,
+    /// The smallest of their seeds.
+    pub seed: Seed,
+}
+
+/// A warning that `cargo test` would print for a run that passes, summed over the tests of a sweep.
+pub(crate) struct Warning<'a> {
+    /// What the warning means for the student: a prefix such as [`SHOWN_BY_VIEW`], without its colon.
+    pub(crate) kind: &'a str,
+    pub(crate) title: &'a str,
+    pub(crate) runs: u64,
+    /// The command that shows the details.
+    pub(crate) rerun: String,
+}
+
+impl fmt::Display for Warning<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}", wrap(&format!("WARNING: {}: {}", self.kind, self.title), 2))?;
+        writeln!(f, "{}", command_line("rerun", &self.rerun))
+    }
 }
 
 /// The total and the longest duration of a set of runs, in microseconds.
@@ -86,12 +128,30 @@ impl Plan {
             Some(word) => hash::seed(word, test, n),
         }
     }
+
+    /// Returns the command that reproduces the run in which `test` gave a warning. A violation that only `view` shows
+    /// gets a full report only if it fails the run.
+    fn rerun(&self, test: &str, seed: Seed, warning: &str) -> String {
+        let mut variables = self.variables.clone();
+        if warning.starts_with(SHOWN_BY_VIEW) {
+            variables.insert("LAB_VIEW".to_owned(), "strict".to_owned());
+        }
+        let variables: Vec<String> =
+            variables.iter().map(|(name, value)| format!("{name}={value} ")).collect();
+        format!("{}LAB_SEED={seed} cargo test {test} -- --exact", variables.concat())
+    }
 }
 
 impl Sweep {
     pub fn new(plan: Plan, shard: Shard, tests: &[About]) -> Sweep {
         let tests = tests.iter().map(|about| (about.test.clone(), Tally::new(about.clone())));
-        Sweep { plan, shards: [shard].into(), cut_short: false, tests: tests.collect() }
+        Sweep {
+            version: VERSION,
+            plan,
+            shards: [shard].into(),
+            cut_short: false,
+            tests: tests.collect(),
+        }
     }
 
     /// Adds a run, unless its test is not part of the sweep.
@@ -111,12 +171,14 @@ impl Sweep {
         );
         ensure!(mine.runs == others.runs, "the sweeps have different lengths");
         ensure!(mine.fresh == others.fresh, "the sweeps have different seeds");
+        ensure!(mine.variables == others.variables, "the sweeps have different LAB_ variables");
         ensure!(self.tests.keys().eq(other.tests.keys()), "the sweeps have different tests");
         for shard in &other.shards {
             ensure!(!self.shards.contains(shard), "shard {shard} occurs twice");
             let count = self.shards.first().map_or(shard.count, |first| first.count);
             ensure!(count == shard.count, "{shard} is not one of {count} shards");
         }
+        self.version = self.version.max(other.version);
         self.shards.extend(other.shards);
         self.cut_short |= other.cut_short;
         // Both maps have the same keys, so their values line up.
@@ -141,6 +203,22 @@ impl Sweep {
 
     pub fn failures(&self) -> u64 {
         self.tests.values().map(|tally| tally.failures).sum()
+    }
+
+    /// Returns the distinct warnings by kind, with the most frequent of each kind first.
+    pub(crate) fn warnings(&self) -> Vec<Warning<'_>> {
+        let mut distinct = BTreeMap::new();
+        for (test, tally) in self.by_part() {
+            for (text, Warned { runs, seed }) in &tally.warnings {
+                let (kind, title) = text.split_once(": ").unwrap_or(("", text));
+                let rerun = || self.plan.rerun(test, *seed, text);
+                let new = || Warning { kind, title, runs: 0, rerun: rerun() };
+                distinct.entry(text).or_insert_with(new).runs += runs;
+            }
+        }
+        let mut warnings: Vec<Warning> = distinct.into_values().collect();
+        warnings.sort_by_key(|warning| (warning.kind, Reverse(warning.runs)));
+        warnings
     }
 
     /// Returns the tests in the order of their parts.
@@ -179,8 +257,8 @@ impl Sweep {
         text + &self.problems() + &coverage::table(counted)
     }
 
-    /// Lists the graded tests with high CPU usage, and each kind of failure with a command that reproduces it.
-    pub(crate) fn problems(&self) -> String {
+    /// Lists the graded tests with high CPU usage, and each warning and kind of failure with a command that reproduces it.
+    fn problems(&self) -> String {
         let tests = self.by_part();
         let mut text = String::new();
         for (name, tally) in &tests {
@@ -189,6 +267,9 @@ impl Sweep {
             {
                 let _ = writeln!(text, "\n{name}: {line}");
             }
+        }
+        for warning in self.warnings() {
+            let _ = write!(text, "\n{warning}");
         }
         for (name, tally) in &tests {
             if tally.failures > 0 {
@@ -218,6 +299,7 @@ impl Tally {
             cpu: (0, 0),
             situations: Situations::new(),
             groups: BTreeMap::new(),
+            warnings: BTreeMap::new(),
         }
     }
 
@@ -230,6 +312,11 @@ impl Tally {
             let signature = record.signature.clone().unwrap_or_else(|| report.title.clone());
             (signature, Group { failures: 1, seed: record.seed, verdict: record.verdict, report })
         });
+        let notes = record.notes().filter(|_| record.verdict == Verdict::Pass);
+        let warnings = notes.map(|note| {
+            let first_sentence = note.split_once(". ").map_or(note, |(first, _)| first);
+            (first_sentence.to_owned(), Warned { runs: 1, seed: record.seed })
+        });
         self.merge(Tally {
             about: self.about.clone(),
             runs: 1,
@@ -239,7 +326,16 @@ impl Tally {
             cpu: record.cpu.unwrap_or_default(),
             situations: record.coverage.iter().map(met).collect(),
             groups: group.into_iter().collect(),
+            warnings: warnings.collect(),
         });
+    }
+
+    /// Returns one failed run of each kind.
+    pub(crate) fn examples(&self) -> impl Iterator<Item = RunRecord> {
+        self.groups.values().map(|Group { seed, verdict, report, .. }| {
+            let passed = Record::new(&self.about, *seed);
+            Record { verdict: *verdict, report: Some(report.clone()), ..passed }.into()
+        })
     }
 
     fn merge(&mut self, other: Tally) {
@@ -258,6 +354,11 @@ impl Tally {
                 *mine = group;
             }
             mine.failures = failures;
+        }
+        for (text, warned) in other.warnings {
+            let mine = self.warnings.entry(text).or_insert(Warned { runs: 0, ..warned });
+            mine.runs += warned.runs;
+            mine.seed = mine.seed.min(warned.seed);
         }
     }
 }
@@ -352,12 +453,16 @@ mod tests {
         fn shard(number: u64, count: u64) -> Sweep {
             sweep(Shard { number, count }, 20)
         }
-        let changes: [(Change, &str); 6] = [
+        let changes: [(Change, &str); 7] = [
             (|other| other.shards = shard(1, 3).shards, "shard 1/3 occurs twice"),
             (|other| other.shards = shard(2, 4).shards, "2/4 is not one of 3 shards"),
             (|other| other.plan.runs = Some(99), "the sweeps have different lengths"),
             (|other| drop(other.tests.pop_last()), "the sweeps have different tests"),
             (|other| other.plan.fresh = Some("word".to_owned()), "the sweeps have different seeds"),
+            (
+                |other| drop(other.plan.variables.insert("LAB_VIEW".into(), "no".into())),
+                "the sweeps have different LAB_ variables",
+            ),
             (
                 |other| "abc".clone_into(&mut other.plan.sources),
                 "the sweeps have different sources,  and abc",
