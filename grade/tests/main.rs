@@ -19,3 +19,4 @@ mod stored;
 mod students;
 mod sweep;
 mod term;
+mod watch;

@@ -16,7 +16,7 @@
 //! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under
 //!   `cargo test`, the test chooses its own seeds and sends [events](event), which are combined into an [`outcome`].
 //! - [`remembered`] keeps the seeds that have failed, so that later commands run them too.
-//! - [`report`] formats a failure for the [`terminal`].
+//! - [`report`] formats a failure for the [`terminal`], and [`reported`] notes which one that was.
 //! - [`arguments`] parses a test binary's command line.
 //! - Out of scope: selecting and ordering tests (`labmain`, `grade`), and executing their runs (`labrun`).
 
@@ -36,6 +36,7 @@ pub mod pinned;
 pub mod process;
 pub mod remembered;
 pub mod report;
+pub mod reported;
 #[cfg_attr(unix, path = "process/unix.rs")]
 #[cfg_attr(windows, path = "process/windows.rs")]
 mod system;

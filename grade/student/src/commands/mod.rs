@@ -10,6 +10,7 @@ pub mod scan;
 pub mod submit;
 pub mod sweep;
 pub mod switch;
+pub mod watch;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -20,6 +21,7 @@ use anyhow::Result;
 pub enum Command {
     /// Show your points for each lab and what to do next.
     Points,
+    Watch(watch::Options),
     Sweep(sweep::Options),
     Debug(debug::Options),
     Merge(merge::Options),
@@ -40,6 +42,7 @@ impl Command {
     pub fn run(&self, root: &Path) -> Result<ExitCode> {
         match self {
             Command::Points => points::run(root),
+            Command::Watch(options) => watch::run(options, root),
             Command::Sweep(options) => sweep::run(options, root),
             Command::Debug(options) => debug::run(options, root),
             Command::Merge(options) => merge::run(options),

@@ -13,8 +13,8 @@ use labrun::variables::is_set;
 use labsupervisor::arguments::{Arguments, Format};
 use labsupervisor::event::Failed;
 use labsupervisor::outcome::{Outcome, Status};
-use labsupervisor::report;
 use labsupervisor::terminal::{self, err, fit};
+use labsupervisor::{report, reported};
 
 use crate::attempt::Supervisor;
 use crate::formats::count;
@@ -61,6 +61,7 @@ pub(crate) fn print(
         return;
     };
     err(&list::of(&failures));
+    reported::note(&labrun::artefact_folder(), &failed.record);
 
     let mut failed = failed.clone();
     terminal::progress("shrinking and recording the failed run (Ctrl-C to skip)");
