@@ -90,6 +90,10 @@ impl Remembered {
         if !self.is_on || !is_bug {
             return;
         }
+        // The failure may have nothing to do with the variables, so a plain run tries the seed too.
+        if !self.modes.is_empty() {
+            Remembered { modes: Vec::new(), ..self.clone() }.remember(record);
+        }
         let file = self.file(&record.test, record.details.failing_seed.unwrap_or(record.seed));
         let _ = fs::create_dir_all(self.folder.join(LIST)).and_then(|()| fs::write(file, ""));
         for &oldest in self.seeds(&record.test).iter().skip(MAX_PER_TEST) {

@@ -101,10 +101,10 @@ fn a_seed_that_ends_its_process_is_remembered_but_unwritten_code_is_not() {
 }
 
 #[test]
-fn a_seed_belongs_to_the_variables_with_which_it_failed() {
+fn a_seed_that_failed_with_variables_must_pass_with_and_without_them() {
     let target = Target::new("remembered-variables");
     target.run("fails", "LAB_SEED=0x5eed LAB_VIEW=strict");
-    assert!(target.run("fails", "").ends_with(FULL_MARKS));
+    assert!(target.run("fails", "").ends_with(STILL_FAILS));
     target.run("fixed", "LAB_SEED=0x5eed");
     assert!(target.has_timeline());
     assert!(target.run("fails", "LAB_VIEW=strict").contains("0x5eed, remembered)"));
