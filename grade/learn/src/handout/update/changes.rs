@@ -41,6 +41,8 @@ pub struct Changes {
     pub(super) patch: Option<&'static str>,
     /// The patches of earlier updates that were removed or replaced.
     pub(super) old_patches: Vec<&'static str>,
+    /// The patches that were left alone, because they have the user's notes or changes that nothing else records.
+    pub(super) kept_patches: Vec<&'static str>,
     /// Maps each conflicting file to a unified diff between its old and new handout versions, split into lines.
     diffs: BTreeMap<String, Vec<String>>,
     /// The paths of the skeleton files that are not compiled, because no `mod` item declares them.
@@ -108,7 +110,7 @@ impl Changes {
 impl fmt::Display for Changes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.news.as_deref().unwrap_or_default())?;
-        if self.files.is_empty() && self.repaired.is_empty() {
+        if self.files.is_empty() && self.repaired.is_empty() && self.kept_patches.is_empty() {
             writeln!(f, "  up to date")?;
         }
         for (kind, label, remark) in [
@@ -129,6 +131,12 @@ impl fmt::Display for Changes {
             writeln!(
                 f,
                 "            You do not need them. They are in {patch}, next to README.md."
+            )?;
+        }
+        for patch in &self.kept_patches {
+            writeln!(
+                f,
+                "  kept      {patch}, which may have changes that you lack; delete it when you are done"
             )?;
         }
         for path in &self.repaired {

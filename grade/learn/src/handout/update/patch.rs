@@ -44,7 +44,8 @@ impl Handout {
                     changes.old_patches.push(name);
                     free.push(name);
                 }
-                _ => {}
+                Found::File(_) => changes.kept_patches.push(name),
+                Found::Obstacle => {}
             }
         }
         if !diffs.is_empty() {
