@@ -2,13 +2,12 @@
 //! is restored with `mv`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io;
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use anyhow::{Context as _, Result};
-use labworkspace::labs::{BESIDE, Lab, Labs};
+use labsupervisor::restored::{self, touch};
+use labworkspace::labs::{BESIDE, Lab, Labs, crates_of};
 use walkdir::WalkDir;
 
 use super::cargo::{self, Build};
@@ -31,9 +30,11 @@ pub(crate) fn read(root: &Path, labs: &Labs) -> BTreeMap<PathBuf, Vec<u8>> {
         .collect()
 }
 
-/// Makes cargo rebuild the crate that contains this file.
-pub(crate) fn touch(path: &Path) -> io::Result<()> {
-    File::options().read(true).write(cfg!(windows)).open(path)?.set_modified(SystemTime::now())
+/// Makes the next build notice backups that were restored with `mv`, on Unix. Unlike [`current_tests`], this works with any
+/// build options.
+pub(crate) fn touch_restored(root: &Path, labs: &Labs) {
+    let sources = crates_of(labs.all()).into_iter().map(|name| root.join(name).join("src"));
+    restored::touch_all(sources, &root.join(cargo::target(root)).join("lab"));
 }
 
 /// Builds a lab's tests from the sources as they are now, whatever their modification times.
@@ -42,6 +43,8 @@ pub(crate) fn touch(path: &Path) -> io::Result<()> {
 /// Equal sources are not enough: `cargo test` may have built an edit that was then undone.
 pub(crate) fn current_tests(build: &Build, lab: &Lab, labs: &Labs) -> Result<TestBinary> {
     let root = &build.root;
+    // Other commands then know that anything older has been built.
+    touch_restored(root, labs);
     let hosted: Vec<String> = labs.hosted_by(lab).map(|lab| lab.name.clone()).collect();
     let labs = labs.clone().choose(&hosted)?;
     let sources: String = read(root, &labs).values().map(|file| checksum(file) + "\n").collect();

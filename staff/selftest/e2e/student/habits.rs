@@ -60,3 +60,16 @@ fn familiar_crates_work_and_others_get_advice() {
     labs.ok("cargo grade scan").has("costs no points here");
     labs.ok("git ls-files .self-study").has(".self-study");
 }
+
+#[test]
+#[ignore = "end to end"]
+fn a_backup_that_is_moved_back_is_what_gets_tested() {
+    let labs = my_labs();
+    let _original = labs.append(ELECTION, "");
+    for command in ["cargo test 3A::initial", "make sweep ONLY=3A::initial RUNS=1"] {
+        labs.ok(&format!("cp {ELECTION} good && (cat good; echo 'fn broken( {{') > backup"));
+        labs.ok(&format!("touch -d yesterday backup && {command}"));
+        labs.fails(&format!("mv backup {ELECTION} && {command}")).has("unclosed delimiter");
+        labs.ok(&format!("cp good {ELECTION} && rm good"));
+    }
+}

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, mem};
 
+use labsupervisor::restored::touch;
 use labworkspace::labs::Labs;
 
 use crate::testing::sources;
@@ -21,7 +22,7 @@ impl<'a> Edits<'a> {
     pub(super) fn from_now_on(root: &'a Path, labs: &'a Labs) -> Edits<'a> {
         // Cargo's last build may be from other bytes.
         for name in labs.crates() {
-            let _ = sources::touch(&root.join(name).join("src/lib.rs"));
+            let _ = touch(&root.join(name).join("src/lib.rs"));
         }
         Edits { root, labs, read_at: SystemTime::now(), files: sources::read(root, labs) }
     }
@@ -37,7 +38,7 @@ impl<'a> Edits<'a> {
                 && let Ok(time) = fs::metadata(path).and_then(|about| about.modified())
                 && time < last_time
             {
-                let _ = sources::touch(path);
+                let _ = touch(path);
             }
         }
         self.files != before
