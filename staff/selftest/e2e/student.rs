@@ -102,7 +102,7 @@ fn watching_reports_a_bug_as_soon_as_it_is_saved() {
     let bug = on_request_vote(&labs, "self.voted_for = None;");
     terminal.wait_for("Save a file to test 3A again").has("two leaders in one term");
     let edit = on_request_vote(&labs, "let _still_wrong = ();");
-    terminal.wait_for("running 1 test\n").has("Testing raft_3A::");
+    terminal.wait_for("running 1 test test raft_3A::").has("Testing raft_3A::");
     drop((edit, bug));
     terminal.wait_for("runs passed").lacks("two leaders in one term");
     terminal.press(CTRL_C);

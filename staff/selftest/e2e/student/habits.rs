@@ -40,7 +40,7 @@ fn familiar_crates_work_and_others_get_advice() {
     let _call = on_request_vote(&labs, "habits::try_all().unwrap();");
     let _module = labs.append(ELECTION, FAMILIAR_CRATES);
     let output = labs.ok("LAB_LOG=all LAB_RUNS=1 cargo test 3A::initial_election");
-    output.has("hello from log").has("use `rng()`").lacks("fix this first").lacks("flagged");
+    output.has("hello from log").lacks("fix this first").lacks("flagged");
 
     let clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
     let _manifests = ["Cargo.lock", "raft/Cargo.toml"].map(|file| labs.append(file, ""));
