@@ -10,6 +10,7 @@
 //!   real clock.
 //! - [`rubric`] defines the points for each test and the penalty for a finding.
 //! - [`assessment`] applies the rubric to the findings, and checks the student's dependencies.
+//! - [`restored`] makes cargo rebuild a source file that was replaced by an older one.
 //! - [`scorecard`] totals a student's results, and notes where the graded score may differ.
 //!
 //! `cargo test`, the student commands and the grader all use this crate, so they apply the same rules. Keep it small:
@@ -26,6 +27,7 @@ pub mod lenient;
 pub mod manifest;
 mod modules;
 mod outline;
+pub mod restored;
 pub mod rubric;
 pub mod scanner;
 pub mod scorecard;

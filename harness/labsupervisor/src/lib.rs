@@ -16,7 +16,6 @@
 //! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under
 //!   `cargo test`, the test chooses its own seeds and sends [events](event), which are combined into an [`outcome`].
 //! - [`remembered`] keeps the seeds that have failed, so that later commands run them too.
-//! - [`restored`] makes cargo rebuild a source file that was replaced by an older one.
 //! - [`report`] formats a failure for the [`terminal`], and [`reported`] notes which one that was.
 //! - [`arguments`] parses a test binary's command line.
 //! - Out of scope: selecting and ordering tests (`labmain`, `grade`), and executing their runs (`labrun`).
@@ -38,7 +37,6 @@ pub mod process;
 pub mod remembered;
 pub mod report;
 pub mod reported;
-pub mod restored;
 #[cfg_attr(unix, path = "process/unix.rs")]
 #[cfg_attr(windows, path = "process/windows.rs")]
 mod system;

@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
-use labsupervisor::restored::{self, touch};
-use labworkspace::labs::{BESIDE, Lab, Labs, crates_of};
+use labscan::restored::{self, touch};
+use labworkspace::labs::{BESIDE, Lab, Labs};
 use walkdir::WalkDir;
 
 use super::cargo::{self, Build};
@@ -30,11 +30,10 @@ pub(crate) fn read(root: &Path, labs: &Labs) -> BTreeMap<PathBuf, Vec<u8>> {
         .collect()
 }
 
-/// Makes the next build notice backups that were restored with `mv`, on Unix. Unlike [`current_tests`], this works with any
+/// Makes the next build notice backups that were restored with `mv`. Unlike [`current_tests`], this works with any
 /// build options.
 pub(crate) fn touch_restored(root: &Path, labs: &Labs) {
-    let sources = crates_of(labs.all()).into_iter().map(|name| root.join(name).join("src"));
-    restored::touch_all(sources, &root.join(cargo::target(root)).join("lab"));
+    restored::touch_all(root, labs.all(), &root.join(cargo::target(root)));
 }
 
 /// Builds a lab's tests from the sources as they are now, whatever their modification times.

@@ -10,8 +10,8 @@ mod workspace;
 use std::env;
 
 use labrun::variables::is_set;
+use labscan::restored;
 use labsupervisor::arguments::Arguments;
-use labsupervisor::restored;
 use labsupervisor::terminal::{err, fit};
 
 use self::cargo::Program;
@@ -67,9 +67,8 @@ pub(crate) fn run(
         let package_has = |filter: &str| cargo::package_has(filter, &workspace.here, arguments);
         others = workspace.route(arguments, &own, package_has)?;
         is_outdated = cargo::outdate_builds_of_others(&workspace.root, &workspace.labs)?;
-        let crates = workspace.labs.iter().flat_map(|lab| &lab.crates);
-        let sources = crates.map(|name| workspace.root.join(name).join("src"));
-        is_outdated |= restored::touch_all(sources, &labrun::artefact_folder());
+        let target = labrun::artefact_folder().with_file_name("");
+        is_outdated |= restored::touch_all(&workspace.root, &workspace.labs, &target);
     } else if let Some(program) = workspace.own_program() {
         workspace.check_filters(&program, &own, arguments)?;
     }

@@ -6,8 +6,8 @@ use std::fs;
 use std::path::Path;
 
 use labscan::manifest::Lab;
+use labscan::restored::rust_files;
 use labscan::syntax::{tokenize, with_parser_stack};
-use labsupervisor::restored::rust_files;
 use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 use syn::parse::discouraged::Speculative as _;
 use syn::parse::{ParseStream, Parser as _};

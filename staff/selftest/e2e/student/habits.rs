@@ -65,11 +65,11 @@ fn familiar_crates_work_and_others_get_advice() {
 #[ignore = "end to end"]
 fn a_backup_that_is_moved_back_is_what_gets_tested() {
     let labs = my_labs();
-    let _original = labs.append(ELECTION, "");
-    for command in ["cargo test 3A::initial", "make sweep ONLY=3A::initial RUNS=1"] {
-        labs.ok(&format!("cp {ELECTION} good && (cat good; echo 'fn broken( {{') > backup"));
-        labs.ok(&format!("touch -d yesterday backup && {command}"));
-        labs.fails(&format!("mv backup {ELECTION} && {command}")).has("unclosed delimiter");
-        labs.ok(&format!("cp good {ELECTION} && rm good"));
+    let [test, sweep] = ["cargo test 3A::initial", "make sweep ONLY=3A::initial RUNS=1"];
+    for (before, after) in [(test, test), (test, sweep), (sweep, test)] {
+        labs.ok("cp -r raft/src backup && echo 'fn broken( {' >> backup/election.rs");
+        labs.ok(&format!("{before} && mv raft/src good && mv backup raft/src"));
+        labs.fails(after).has("unclosed delimiter");
+        labs.ok(&format!("rm -r raft/src && mv good raft/src && touch {ELECTION}"));
     }
 }

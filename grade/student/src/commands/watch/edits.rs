@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, mem};
 
-use labsupervisor::restored::touch;
+use labscan::restored::touch;
 use labworkspace::labs::Labs;
 
 use crate::testing::sources;
