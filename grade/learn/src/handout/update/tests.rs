@@ -311,6 +311,7 @@ fn what_the_user_has_written_in_the_patch_is_kept_and_changes_nothing_else() {
 
         let said = trial.update([(ROOT, "3\n")]);
         assert!(said.contains("They are in upstream2.diff"), "{said}");
+        assert!(said.contains("kept      upstream.diff, which may have changes"), "{said}");
         assert!(trial.read("upstream2.diff").ends_with("\n-1\n+3\n"));
         assert_eq!([ROOT, PATCH].map(|path| trial.read(path)), ["mine\n", &theirs]);
 
