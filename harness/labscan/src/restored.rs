@@ -4,20 +4,18 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{io, process};
 
 use crate::manifest::Lab;
 
-/// Touches the labs' source files whose modification time has changed since the last call, but to a time before that
-/// call. Returns `true` if there were any. The times are kept in the `target` folder.
+/// Touches the labs' source files whose contents have changed since the last call, but whose modification time is before
+/// that call. Returns `true` if there were any. The files' checksums are kept in the `target` folder.
 pub fn touch_all(root: &Path, labs: &[Lab], target: &Path) -> bool {
     let modified = |file: &Path| fs::metadata(file).and_then(|about| about.modified()).ok();
-    let entry = |file: &Path| {
-        format!("{:?} {}", modified(file), file.strip_prefix(root).unwrap_or(file).display())
-    };
-    let list = target.join("source-times");
+    let list = target.join("source-checksums");
     let (last_call, last_list) = (modified(&list), fs::read_to_string(&list).unwrap_or_default());
     let known: BTreeSet<&str> = last_list.lines().collect();
 
@@ -26,10 +24,13 @@ pub fn touch_all(root: &Path, labs: &[Lab], target: &Path) -> bool {
         crates.chain(labs.iter().map(|lab| root.join(&lab.tests))).collect();
     let (mut entries, mut has_touched) = (Vec::new(), false);
     for file in folders.iter().flat_map(|folder| rust_files(folder)) {
-        if modified(&file) < last_call && !known.contains(&*entry(&file)) {
+        let mut hasher = DefaultHasher::new();
+        (file.strip_prefix(root).ok(), fs::read(&file).ok()).hash(&mut hasher);
+        let entry = hasher.finish().to_string();
+        if modified(&file) < last_call && !known.contains(&*entry) {
             has_touched |= touch(&file).is_ok();
         }
-        entries.push(entry(&file));
+        entries.push(entry);
     }
     // Another command must never read half of the list, or it would touch the other files.
     let draft = list.with_extension(process::id().to_string());
