@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use std::{fs, mem};
 
 use labscan::restored::touch;
-use labworkspace::labs::Labs;
+use labworkspace::labs::{BESIDE, Labs};
 
 use crate::testing::sources;
 
@@ -22,7 +22,9 @@ impl<'a> Edits<'a> {
     pub(super) fn from_now_on(root: &'a Path, labs: &'a Labs) -> Edits<'a> {
         // Cargo's last build may be from other bytes.
         for name in labs.crates() {
-            let _ = touch(&root.join(name).join("src/lib.rs"));
+            for place in ["src", BESIDE] {
+                let _ = touch(&root.join(name).join(place).join("lib.rs"));
+            }
         }
         Edits { root, labs, read_at: SystemTime::now(), files: sources::read(root, labs) }
     }
