@@ -14,7 +14,7 @@
 //! | no `/proc` access to its own memory or descriptors | unreadable (so non-dumpable) binary, and Landlock | Linux |
 //! | no access to other users' files and processes | a separate user | as root |
 //!
-//! Mechanisms that a machine lacks are skipped. [`probe`] reports which are available, and each grade records this.
+//! Mechanisms that a machine lacks are skipped. `probe` reports which are available, and each grade records this.
 //! Tests that run a [cluster](Sandbox::cluster) of real processes need all of them.
 
 #[cfg(unix)]
