@@ -203,7 +203,8 @@ impl Cluster {
                 }
                 line.clear();
             }
-            state.lock().servers[server] = Server::default();
+            let known = &mut state.lock().servers[server];
+            *known = Server { last_status: known.status.clone(), ..Server::default() };
         });
         *process = Some(Process { child, listener });
         Ok(())
@@ -290,6 +291,7 @@ impl Cluster {
     /// Ends all faults: repairs every link, and restarts or resumes every server.
     pub fn heal(&self) -> Result<()> {
         self.state.lock().links.iter_mut().flatten().for_each(|traffic| traffic.link = Link::Up);
+        self.state.lock().isolated.clear();
         self.servers().try_for_each(|server| self.revive(server))
     }
 

@@ -3,8 +3,9 @@
 //! The page is only served on loopback, and every path starts with a random token. This keeps other websites in the
 //! same browser, and other users of the machine, from viewing the cluster or injecting faults.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
@@ -24,6 +25,9 @@ const PAGE: [&str; 7] = [
     include_str!("../page/live.js"),
     "</script></html>",
 ];
+
+/// The value of the page's next write. Each write has a different value, so that a stale read can be recognized.
+static NEXT_VALUE: AtomicU64 = AtomicU64::new(1);
 
 /// Serves the page until the process ends, and returns its URL.
 pub fn serve(cluster: Arc<Cluster>) -> Result<String> {
@@ -58,31 +62,40 @@ fn act(cluster: &Cluster, action: &str) -> Result<String> {
     let verb = words.next().unwrap_or_default();
     let server = |word: &str| word.parse().ok().filter(|server| cluster.servers().contains(server));
     let servers: Vec<usize> = words.map(server).collect::<Option<_>>().context("no such server")?;
-    let link = if matches!(verb, "isolate" | "cut") { Link::Cut } else { Link::Up };
     match (verb, &servers[..]) {
         ("kill", &[server]) => cluster.kill(server),
         ("pause", &[server]) => cluster.pause(server),
         ("restart" | "resume", &[server]) => cluster.revive(server)?,
-        ("isolate" | "rejoin", &[server]) => cluster.servers().for_each(|other| {
-            cluster.set_link(server, other, link);
-            cluster.set_link(other, server, link);
-        }),
-        ("cut" | "repair", &[from, to]) => cluster.set_link(from, to, link),
-        ("write", &[server]) => return write(cluster, server),
+        ("isolate", &[server]) => _ = cluster.state.lock().isolated.insert(server),
+        ("rejoin", &[server]) => _ = cluster.state.lock().isolated.remove(&server),
+        ("cut", &[from, to]) => cluster.set_link(from, to, Link::Cut),
+        ("repair", &[from, to]) => cluster.set_link(from, to, Link::Up),
+        ("write", &[server]) => {
+            let value = NEXT_VALUE.fetch_add(1, Relaxed).to_string();
+            return send(cluster, server, &["SET", "page", &value]);
+        }
+        ("read", &[server]) => return send(cluster, server, &["GET", "page"]),
         ("heal", []) => cluster.heal()?,
         _ => bail!("no such action"),
     }
     Ok(String::new())
 }
 
-fn write(cluster: &Cluster, server: usize) -> Result<String> {
-    // Time out, because a write may block indefinitely and browsers allow only a few concurrent requests.
+/// Sends a client's command to a server, and describes the outcome.
+fn send(cluster: &Cluster, server: usize, command: &[&str]) -> Result<String> {
+    // Time out, because a command may block indefinitely and browsers allow only a few concurrent requests.
     const PATIENCE: Duration = Duration::from_secs(2);
-    let mut connection = cluster.connect(server)?;
+    let mut connection = cluster.connect(server).with_context(|| format!("S{server} is down"))?;
     connection.get_mut().socket().set_idle_limit(Some(PATIENCE))?;
     let began = Instant::now();
-    Ok(match resp::call(&mut connection, &["SET", "page", "hello"]) {
-        Ok(_) => format!("the write through S{server} took {} ms", began.elapsed().as_millis()),
-        Err(_) => format!("the write through S{server} got no reply; it may still take effect"),
-    })
+    let reply = resp::call(&mut connection, command);
+    let millis = began.elapsed().as_millis();
+    let outcome = match reply {
+        Ok(value) if value.is_empty() => format!("no value ({millis} ms)"),
+        Ok(value) => format!("{value:.40} ({millis} ms)"),
+        Err(refusal) if refusal.kind() == ErrorKind::InvalidData => refusal.to_string(),
+        Err(_) if command[0] == "SET" => "no reply; it may still take effect".to_owned(),
+        Err(_) => "no reply".to_owned(),
+    };
+    Ok(format!("{} through S{server}: {outcome}", command.join(" ")))
 }

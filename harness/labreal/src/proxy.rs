@@ -33,7 +33,7 @@ fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io:
         let number = frame::read(caller, wire::MAX_MESSAGE, &mut body)?;
         let method = if is_handshake { "handshake" } else { wire::split(&body)?.0 }.to_owned();
         let link = |from: usize, to: usize| {
-            let link = state.lock().links[from][to].link;
+            let link = state.lock().link(from, to);
             if is_handshake && link == Link::Lossy { Link::Up } else { link }
         };
         state.lock().links[from][to].calls.entry(method.clone()).or_default().0 += 1;

@@ -1,6 +1,6 @@
 //! Tracks a cluster's state from the events that its servers report, and checks those events against the safety rules.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -36,6 +36,9 @@ pub(crate) struct State {
     pub(crate) servers: Vec<Server>,
     /// The links, indexed by sender and then by receiver.
     pub(crate) links: Vec<Vec<Traffic>>,
+    /// The servers that are cut off from all others. This is kept apart from `links`, so that a server can rejoin
+    /// without ending any other fault.
+    pub(crate) isolated: BTreeSet<usize>,
     /// The first failure that was detected, if any.
     #[serde(skip)]
     pub(crate) failure: Option<Failure>,
@@ -53,6 +56,8 @@ pub(crate) struct Server {
     pub(crate) addresses: Option<(SocketAddr, SocketAddr)>,
     pub(crate) paused: bool,
     pub(crate) status: Status,
+    /// The last status that the server's previous process reported.
+    pub(crate) last_status: Status,
 }
 
 #[derive(Clone, Default, Serialize)]
@@ -66,6 +71,11 @@ impl State {
     pub(crate) fn new(size: usize) -> State {
         let links = vec![vec![Traffic::default(); size]; size];
         State { servers: vec![Server::default(); size], links, ..State::default() }
+    }
+
+    pub(crate) fn link(&self, from: usize, to: usize) -> Link {
+        let is_isolated = self.isolated.contains(&from) || self.isolated.contains(&to);
+        if is_isolated { Link::Cut } else { self.links[from][to].link }
     }
 
     /// Records a failure if a server died from a signal that indicates a bug in its own code.
