@@ -1,46 +1,75 @@
 // --- this run beside another one ------------------------------------------------------------------------
 
-/// Returns what happened in a run, in a form in which it can be compared with another run.
-function tokens(recording) {
-  const list = [];
-  recording.run.events.forEach((event, i) => {
-    const kind = kindOfEvent(event);
-    if (kind === "log" || kind === "saved" || kind === "test") return;
-    const text = kind === "link" ? JSON.stringify(event.what) : describe(event);
-    list.push({ at: event.at, server: event.server, event: i, key: `${event.server} ${text}`, text });
-  });
-  recording.messages.forEach((m) => {
-    if (m.reply && m.arrived === undefined) return;
-    const name = recording.method(recording.run.calls[m.call]);
-    const text = `${m.reply ? "reply to " : ""}${name} ${recording.name(m.from)} to ${recording.name(m.to)}: ${recording.brief(m)}`;
-    list.push({ at: m.sent, server: m.from, key: `${text} ${m.fate}`, text });
-  });
-  return list.sort((a, b) => a.at - b.at || (a.event ?? 1e9) - (b.event ?? 1e9));
-}
-
 class Comparison {
-  constructor(one, other) {
-    this.other = other;
-    this.sameSeed = one.run.seed === other.run.seed && one.run.test === other.run.test;
-    const [a, b] = [tokens(one), tokens(other)];
-    // With the same seed, even the times are equal up to the first difference; otherwise, times are not compared.
-    const key = (token) => (this.sameSeed ? token.at + " " : "") + token.key;
-    let n = 0;
-    while (n < a.length && n < b.length && key(a[n]) === key(b[n])) n++;
-    this.equal = n;
-    this.here = a[n];
-    this.there = b[n];
+  /// `compared` has the other run's analysis and the first difference, which `timeline compare` also prints.
+  constructor(other, compared) {
+    const { run, story, groups } = joinGroups(other, compared.other);
+    this.other = new Recording({ run, groups });
+    this.story = story;
+    this.summary = compared.first.summary;
+    [this.here, this.there] = compared.first.next;
   }
 
-  get sentence() {
-    if (!this.here && !this.there) return "Both runs are the same.";
-    const show = (token, of) => (token ? `${of} ${token.server !== undefined ? this.other.name(token.server) + " " : ""}${token.text} (${seconds(token.at)})` : `${of} nothing more`);
-    const note = this.sameSeed ? "" : " The seeds differ, so times are not compared, and the first difference may not matter.";
-    return `After ${number(this.equal)} equal events: ${show(this.here, "this run:")}; ${show(this.there, "the other:")}.${note}`;
+  /// Returns the time at which the runs begin to differ, if they do.
+  get at() {
+    const times = [this.here, this.there].filter(Boolean).map(({ at }) => at);
+    return times.length ? Math.min(...times) : undefined;
+  }
+
+  /// Puts both runs' outcomes and their first difference in the header, and folds this run's own report away below them.
+  tell(app) {
+    const row = (name, cell) => make("tr", "", make("th", "", name), ...app.all.map((lanes) => make("td", "", ...cell(lanes))));
+    const table = make("table", "compared",
+      row("outcome", (lanes) => this.outcome(lanes)),
+      row("violations", (lanes) => this.violations(app, lanes)));
+    if (this.at !== undefined) {
+      table.append(row("differs", (lanes) => {
+        const next = this.nextIn(lanes);
+        return [next ? this.linkTo(app, lanes, next) : "has ended"];
+      }));
+    }
+    const report = [...$("report").children];
+    const last = make("td", "", this.summary);
+    last.colSpan = 2;
+    table.append(make("tr", "", make("th", "", "compared"), last));
+    $("report").replaceChildren(table);
+    if (report.length) $("report").append(make("details", "", make("summary", "", "this run's report"), ...report));
+  }
+
+  outcome({ recording }) {
+    const { verdict } = recording.run;
+    const name = recording === this.other ? "the other run: " : "this run: ";
+    return [make("b", "", name), make("span", verdict ? "failed" : "", verdict ? `FAIL ${verdict.title}` : "passed")];
+  }
+
+  /// Lists a run's violations. The one that could have caused its failure comes first, and the rest are folded away.
+  violations(app, lanes) {
+    const { findings, mistake } = app.storyOf(lanes.recording);
+    if (!findings.length) return [lanes.recording.isRaft ? "none found" : "no rules are checked"];
+    const first = findings.find(({ at, text }) => at === mistake?.at && text === mistake.text) ?? findings[0];
+    const rest = findings.filter((finding) => finding !== first).map((finding) => make("div", "", this.linkTo(app, lanes, finding)));
+    const more = rest.length ? [make("details", "", make("summary", "", `${rest.length} more`), ...rest)] : [];
+    return [this.linkTo(app, lanes, first), ...more];
+  }
+
+  linkTo(app, lanes, { at, text, event, server }) {
+    return link(`${seconds(at)} ${text}`, () => {
+      if (lanes === app.lanes && event !== undefined) app.goEvent(event, at, server);
+      else {
+        app.near(at);
+        app.goTime(at);
+      }
+      // The other run's caption says which run this is, so it is shown too.
+      (lanes === app.lanes ? lanes.canvas : lanes.canvas.previousElementSibling).scrollIntoView({ block: "start" });
+    });
+  }
+
+  nextIn(lanes) {
+    return lanes.recording === this.other ? this.there : this.here;
   }
 
   drawMark(lanes) {
-    const token = lanes.recording === this.other ? this.there : this.here;
+    const token = this.nextIn(lanes);
     if (!token) return;
     const x = lanes.view.x(token.at);
     if (x < LEFT) return;

@@ -103,7 +103,7 @@ class Lanes {
     c.fillRect(0, 0, width, this.height);
     c.textBaseline = "middle";
     this.c = c;
-    this.steps = app.why && app.story.steps.length ? app.story.steps : null;
+    this.steps = this === app.lanes && app.why && app.story.steps.length ? app.story.steps : null;
     this.labels = new Labels(c, width);
     this.messages = visibleMessages(this);
     this.isOverview = areTooMany(this.messages, view);

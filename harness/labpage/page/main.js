@@ -5,11 +5,11 @@ class App {
     const { run, story, groups } = joinGroups(whole, told);
     this.recording = new Recording({ run, groups });
     this.story = story;
-    this.otherRecording = other ? new Recording(joinGroups(other)) : null;
+    this.comparison = other ? new Comparison(other, told.comparison) : null;
+    this.otherRecording = this.comparison?.other ?? null;
     const busy = new Float64Array(this.recording.busyTimes().concat(this.otherRecording?.busyTimes() ?? [])).sort();
     const axis = new Axis(busy, Math.max(...this.allRecordings().map((r) => r.end)));
     this.view = new View(axis, LEFT);
-    this.comparison = other ? new Comparison(this.recording, this.otherRecording) : null;
     this.lanes = new Lanes(this, this.recording, $("lanes"));
     this.all = [this.lanes];
     this.t = run.verdict?.at ?? 0;
@@ -56,7 +56,7 @@ class App {
   }
 
   storyOf(recording) {
-    return recording === this.recording ? this.story : { findings: [], steps: [] };
+    return recording === this.recording ? this.story : this.comparison.story;
   }
 
   /// Returns the number of the last event that has happened at the cursor.
@@ -169,7 +169,7 @@ class App {
   }
 
   goDifference() {
-    const at = this.comparison?.here?.at ?? this.comparison?.there?.at;
+    const at = this.comparison?.at;
     if (at === undefined) return;
     this.near(at);
     this.goTime(at);

@@ -34,13 +34,13 @@ function tellVerdict(app) {
     app.recording.jumps.forEach((jump, n) => {
       list.append(make("dt", "", n ? "and" : "lost"), make("dd", "", link(describeJump(jump), () => app.goJump(n))));
     });
-    if (app.comparison) list.append(make("dt", "", "compared"), make("dd", "", link(app.comparison.sentence, () => app.goDifference())));
     line("expected", verdict.expected);
     line("hint", verdict.hint);
     const label = verdict.rerun.includes("LAB_REPLAY=") ? "replay" : "rerun"; // as in the terminal
     list.append(make("dt", "", label), make("dd", "", make("code", "", verdict.rerun)));
     $("report").append(list);
-  } else if (app.comparison) $("report").append(make("p", "", app.comparison.sentence));
+  }
+  app.comparison?.tell(app);
   for (const id of ["go", "why"]) $(id).disabled = !verdict && !app.story.findings.length;
   $("lost").hidden = !app.recording.jumps.length;
   document.querySelector("[data-tab=locks]").hidden = !verdict || !run.waiting?.length;

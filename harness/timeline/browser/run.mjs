@@ -114,7 +114,7 @@ const common = {
       assert.equal(await tab.textContent("#what"), now.verdict.title);
       assert.ok((await tab.textContent("#report")).includes(now.verdict.observed.split("\n")[0]));
       // A page with two runs opens where they begin to differ.
-      const difference = await tab.evaluate(() => app.comparison?.here?.at);
+      const difference = await tab.evaluate(() => app.comparison?.at);
       const mistake = await tab.evaluate(() => app.story.mistake?.at);
       assert.equal(now.t, difference ?? mistake ?? now.failedAt);
       if (difference !== undefined) assert.ok((await tab.textContent("#report")).includes("equal events"));

@@ -17,6 +17,7 @@
 //! - `operation` follows a client's operation to the step that went wrong.
 //! - [`Explanation`] selects what to report: a violation that could have caused the failure, and a hint.
 //! - `quotes` selects the Raft events that a report quotes, and [`why`] combines them with the violations.
+//! - [`compare`] finds the first difference between two runs.
 //! - [`risk`] finds the moments at which the failure became likely.
 //! - [`page`](page()) renders one run, and [`page_beside`] renders two side by side. [`run_of_file`] loads a stored
 //!   run.
@@ -35,6 +36,7 @@
 //! 4. If a Raft extension is allowed to break the rule, list it in `rules::unchecked`.
 
 mod cause;
+pub mod compare;
 mod derive;
 mod diagnosis;
 mod dialect;

@@ -1,8 +1,10 @@
 //! Renders a run's timeline page, including the violations that the Raft rules found.
 
 use serde::Serialize;
+use serde_json::json;
 
 use crate::Explanation;
+use crate::compare::Difference;
 use crate::model::Run;
 use crate::rules::{Finding, Rule, unchecked};
 use crate::why::Postmortem;
@@ -45,5 +47,8 @@ pub fn page(run: &Run, postmortem: &Postmortem) -> String {
 
 /// Returns a page that shows two runs side by side, and marks the first event that differs.
 pub fn page_beside(run: &Run, other: &Run) -> String {
-    labpage::page_with(run, &Analysis::of(run, Postmortem::of(run)), Some(other))
+    let [mut analysis, of_other] =
+        [run, other].map(|run| json!(Analysis::of(run, Postmortem::of(run))));
+    analysis["comparison"] = json!({ "other": of_other, "first": Difference::between(run, other) });
+    labpage::page_with(run, &analysis, Some(other))
 }

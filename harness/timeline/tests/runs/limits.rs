@@ -67,7 +67,7 @@ fn files_that_need_too_much_memory_are_refused() {
 #[test]
 fn no_other_file_is_replaced() {
     let run = scratch("input.json", STORED);
-    assert!(refusal(&run, &run).contains("not written by --html"));
+    assert!(refusal(&scratch("other.json", STORED), &run).contains("not written by --html"));
     assert_eq!(fs::read_to_string(run).unwrap(), STORED);
 
     for format in ["html", "json", "story", "cause"] {
