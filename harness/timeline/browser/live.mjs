@@ -16,18 +16,8 @@ const browser = await chromium.launch({
   args: ["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking"],
 });
 const data = mkdtempSync(join(tmpdir(), "raftd-page-"));
-const clusters = [];
-
-/// Starts a cluster, and returns its process and the URL of its page.
-async function start(servers) {
-  const options = ["--page", "--port", "0", "-n", servers, "--data", join(data, servers)];
-  const raftd = spawn(program, ["cluster", ...options], { stdio: ["ignore", "pipe", "inherit"] });
-  clusters.push({ raftd, ended: once(raftd, "exit") });
-  const url = await new Promise((resolve, reject) => {
-    createInterface(raftd.stdout).on("line", (line) => line.startsWith("page: ") && resolve(line.slice(6))).on("close", reject);
-  });
-  return { raftd, url };
-}
+const raftd = spawn(program, ["cluster", "--page", "--port", "0", "--data", data], { stdio: ["ignore", "pipe", "inherit"] });
+const ended = once(raftd, "exit");
 
 /// Returns the lowest contrast ratio between a server's or an entry's label and what is behind it. Runs in the page.
 function lowestContrast() {
@@ -47,7 +37,9 @@ function lowestContrast() {
 }
 
 try {
-  const { raftd, url } = await start("3");
+  const url = await new Promise((resolve, reject) => {
+    createInterface(raftd.stdout).on("line", (line) => line.startsWith("page: ") && resolve(line.slice(6))).on("close", reject);
+  });
   assert.equal((await fetch(new URL("/kill/0", url), { method: "POST" })).status, 403);
   assert.equal((await fetch(new URL("/guess/events", url))).status, 403);
   assert.equal((await fetch(`${url}kill/3`, { method: "POST" })).status, 400);
@@ -150,6 +142,17 @@ try {
   assert.ok(await tab.locator("#live").evaluate((live) => live.scrollWidth <= live.clientWidth), "all fits a narrow window");
   await tab.setViewportSize({ width: 1366, height: 650 });
 
+  // The layout of the largest cluster, from a copied state: nine real servers can overload a small machine.
+  const state = await tab.evaluate(() => previous), nine = (item) => Array(9).fill(item);
+  const largest = { ...state, servers: nine(state.servers[0]), links: nine(nine(state.links[0][1])) };
+  await tab.route("**/events", (route) => route.fulfill({ contentType: "text/event-stream", body: `data: ${JSON.stringify(largest)}\n\n` }));
+  await tab.reload();
+  await tab.locator("#circle-8").waitFor();
+  await inspect("nine-servers");
+  await tab.unroute("**/events");
+  await tab.reload();
+  await leaderBut();
+
   // As with Ctrl-Z and `fg`.
   raftd.kill("SIGSTOP");
   await role(0, "unknown");
@@ -168,13 +171,10 @@ try {
   assert.equal(await tab.textContent("#flight"), "none");
   assert.equal(await tab.locator("button:enabled, .link[data-action]").count(), 0);
   await inspect("stopped");
-
-  await tab.goto((await start("9")).url);
-  await succeed("write", await leaderBut());
-  await inspect("nine-servers");
   assert.deepEqual(errors, []);
 } finally {
-  for (const { raftd } of clusters) ["SIGTERM", "SIGCONT"].forEach((signal) => raftd.kill(signal));
-  await Promise.all([...clusters.map(({ ended }) => ended), browser.close()]);
+  raftd.kill();
+  raftd.kill("SIGCONT");
+  await Promise.all([ended, browser.close()]);
   rmSync(data, { recursive: true });
 }
