@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use labrecord::finding::Finding;
-use labrecord::model::{Operation, Run, Sample};
+use labrecord::model::{Run, Sample};
 use labrecord::{Record, Verdict};
 use labrun::Kit;
 use labrun::kit::{Analysis, Conformance, Protocol, Refusal};
@@ -11,9 +11,8 @@ use labtester::Failure;
 use raftapi::ServerId;
 use timeline::fields::Fields;
 use timeline::risk::Risk;
-use timeline::rules::{Act, Rule, findings};
 use timeline::why::Postmortem;
-use timeline::{Diagnosis, Explanation};
+use timeline::{Diagnosis, Explanation, explain_groups};
 
 /// The kit for tests whose servers run Raft. It adds Raft's state to the recording of a run, and explains failures in
 /// terms of Raft's rules.
@@ -106,46 +105,6 @@ fn clusters(recording: &Run) -> Vec<(String, &Run)> {
 /// Returns the prefix for a sentence about this group, which is empty for the unnamed group.
 fn place(group: &str) -> String {
     if group.is_empty() { String::new() } else { format!("in group {group}: ") }
-}
-
-/// Checks Raft's rules in each group of servers, so that the service is not blamed for a bug in Raft. Finds the first
-/// group that can explain the failure, and returns the group's name and the explanation.
-fn explain_groups(recording: &Run) -> Option<(String, Explanation)> {
-    let mut clusters = clusters(recording);
-    // Start with the group that broke a rule, which is the one whose recording has a verdict.
-    clusters.sort_by_key(|(_, run)| run.verdict.is_none());
-    clusters.into_iter().find_map(|(group, run)| {
-        let is_blamed = run.verdict.is_some();
-        // Keep only the client operations that this group answered. If it refused an operation and another group then
-        // answered, the result says nothing about this group.
-        let mut operations = recording.operations.clone();
-        operations.retain(|op| op.mark.is_some() && answering_group(recording, op) == Some(&group));
-        let run = Run { verdict: Some(recording.verdict.clone()?), operations, ..run.clone() };
-        let mut findings = findings(&run);
-        // Drop the findings that say two clients use the same id. The check behind them does not work on a single
-        // group, because a client id moves between groups along with its shard.
-        findings.retain(|found| (found.rule, found.act) != (Rule::Clients, Act::Request));
-        let mut explanation = Explanation::of(&run, &findings);
-        // The test may have stopped a group or left it idle on purpose. So if the failure is not attributed to this
-        // group, ignore any lack of progress. Report the group only if it violated some other rule.
-        if !is_blamed {
-            let is_late = |rule| matches!(rule, Rule::Elections | Rule::Speech | Rule::Progress);
-            explanation.earlier.as_ref().filter(|found| !is_late(found.rule))?;
-            explanation.diagnosis = None;
-        }
-        Some((group, explanation))
-    })
-}
-
-/// Returns the name of the group that sent the last reply to an operation.
-fn answering_group<'a>(recording: &'a Run, operation: &Operation) -> Option<&'a String> {
-    let last_reply = |run: &Run| {
-        let own = run.calls.iter().filter(|call| run.peers[call.from] == operation.client);
-        own.filter_map(|call| call.reply.as_ref()?.arrived)
-            .filter(|at| Some(*at) <= operation.to)
-            .max()
-    };
-    recording.groups.iter().max_by_key(|group| last_reply(&group.run)).map(|group| &group.name)
 }
 
 /// Checks a failed run against Raft's formal specification. Returns the step that the specification rejects, if there

@@ -11,7 +11,7 @@ use labrecord::finding::{Finding as Reported, Source, choose};
 use crate::cause::Cause;
 use crate::diagnosis::waiting_since;
 use crate::messages::is_partial;
-use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
+use crate::model::{EventKind, FailureReport, Group, Micros, Operation, Resource, Run};
 use crate::rules::{Act, Finding, Rule, findings};
 use crate::symptom::Symptom;
 use crate::{Diagnosis, Raft};
@@ -125,6 +125,46 @@ pub fn all_findings(run: &Run) -> Vec<Reported> {
     all.extend(happened::progress(run, &Raft).and_then(|progress| progress.finding));
     all.extend(Explanation::of(run, &violations).findings(run, ""));
     all
+}
+
+/// Checks Raft's rules in each group of servers, so that the service is not blamed for a bug in Raft. Finds the first
+/// group that can explain the failure, and returns the group's name and the explanation.
+pub fn explain_groups(recording: &Run) -> Option<(String, Explanation)> {
+    let mut groups: Vec<_> = recording.groups.iter().filter(|group| group.run.is_raft()).collect();
+    // Start with the group that broke a rule, which is the one whose recording has a verdict.
+    groups.sort_by_key(|group| group.run.verdict.is_none());
+    groups.into_iter().find_map(|Group { name, run }| {
+        let is_blamed = run.verdict.is_some();
+        // Keep only the client operations that this group answered. If it refused an operation and another group then
+        // answered, the result says nothing about this group.
+        let mut operations = recording.operations.clone();
+        operations.retain(|op| op.mark.is_some() && answering_group(recording, op) == Some(name));
+        let run = Run { verdict: Some(recording.verdict.clone()?), operations, ..run.clone() };
+        let mut findings = findings(&run);
+        // Drop the findings that say two clients use the same id. The check behind them does not work on a single
+        // group, because a client id moves between groups along with its shard.
+        findings.retain(|found| (found.rule, found.act) != (Rule::Clients, Act::Request));
+        let mut explanation = Explanation::of(&run, &findings);
+        // The test may have stopped a group or left it idle on purpose. So if the failure is not attributed to this
+        // group, ignore any lack of progress. Report the group only if it violated some other rule.
+        if !is_blamed {
+            let is_late = |rule| matches!(rule, Rule::Elections | Rule::Speech | Rule::Progress);
+            explanation.earlier.as_ref().filter(|found| !is_late(found.rule))?;
+            explanation.diagnosis = None;
+        }
+        Some((name.clone(), explanation))
+    })
+}
+
+/// Returns the name of the group that sent the last reply to an operation.
+fn answering_group<'a>(recording: &'a Run, operation: &Operation) -> Option<&'a String> {
+    let last_reply = |run: &Run| {
+        let own = run.calls.iter().filter(|call| run.peers[call.from] == operation.client);
+        own.filter_map(|call| call.reply.as_ref()?.arrived)
+            .filter(|at| Some(*at) <= operation.to)
+            .max()
+    };
+    recording.groups.iter().max_by_key(|group| last_reply(&group.run)).map(|group| &group.name)
 }
 
 /// Returns `true` if the violation concerns who may vote or become leader.

@@ -58,7 +58,7 @@ pub mod why;
 
 pub use derive::add_derived_states;
 pub use diagnosis::Diagnosis;
-pub use explanation::{Explanation, all_findings};
+pub use explanation::{Explanation, all_findings, explain_groups};
 pub use labpage::STYLE;
 pub use labrecord::model;
 pub use labrecord::raft::{hints, titles};
