@@ -57,6 +57,8 @@ pub struct LiveTask {
     pub will_run: bool,
     /// The source lines where the task acquired the locks it currently holds.
     pub holds: Vec<&'static Location<'static>>,
+    /// If the task is waiting for a lock, the source line where the lock's holder acquired it.
+    pub wants: Option<&'static Location<'static>>,
 }
 
 impl LiveTask {

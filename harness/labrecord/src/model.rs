@@ -200,6 +200,9 @@ pub struct Waiting {
     /// The source lines at which the task acquired the locks that it holds.
     #[serde(default)]
     pub holds: Vec<String>,
+    /// If the task is waiting for a lock, the source line at which the lock's holder acquired it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wants: Option<String>,
 }
 
 /// What a task waits for.

@@ -54,7 +54,18 @@ impl Kernel {
             at: if waits { task.wait.location } else { None },
             will_run: !waits || task.wait.has_deadline,
             holds: self.held_by(slot).map(|held| held.taken_at).collect(),
+            wants: task
+                .wait
+                .keys
+                .first()
+                .filter(|_| waits)
+                .and_then(|&key| self.taken_at(slot, key)),
         }
+    }
+
+    /// Returns where the holder that blocks the task in `slot` acquired `lock`.
+    fn taken_at(&self, slot: u32, lock: Key) -> Option<&'static Location<'static>> {
+        self.blockers(slot, lock).find_map(|blocker| blocker.taken_at)
     }
 
     pub(super) fn blocked_tasks(&self) -> crate::blame::Waits {
@@ -70,15 +81,16 @@ impl Kernel {
     }
 
     /// Fails the run, and attaches a list of the live tasks to the failure. If the running task was about to block,
-    /// `wait` says what it would have waited for, and at which line.
+    /// `wait` describes and identifies the lock that it would have waited for, and gives the line.
     pub(crate) fn fail_with_tasks(
         &mut self,
         kind: FailureKind,
         message: String,
-        wait: Option<(&'static str, &'static Location<'static>)>,
+        wait: Option<(&'static str, Key, &'static Location<'static>)>,
     ) {
         let live = |(_, slot)| match wait.filter(|_| self.current == Some(slot)) {
-            Some((what, at)) => LiveTask {
+            Some((what, lock, at)) => LiveTask {
+                wants: self.taken_at(slot, lock),
                 waits_for: Some(what),
                 at: Some(at),
                 will_run: false,

@@ -113,7 +113,7 @@ pub(super) fn wait_for(lock: Key, what: &'static str) {
     let (trouble, event) =
         kernel::with(|kernel| (kernel.lock_trouble(lock, location), kernel.current.is_none()));
     if let Some(trouble) = trouble {
-        let wait = Some((what, location));
+        let wait = Some((what, lock, location));
         kernel::with(|kernel| kernel.fail_with_tasks(FailureKind::Deadlock, trouble, wait));
         task::end_this_task();
     }

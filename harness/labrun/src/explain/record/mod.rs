@@ -172,5 +172,6 @@ fn waiting(solution: &[&str], group: &str, task: &LiveTask) -> Option<Waiting> {
         },
         at: file_line(task.at?),
         holds: own_locks.map(|at| file_line(at)).collect(),
+        wants: task.wants.map(file_line),
     })
 }
