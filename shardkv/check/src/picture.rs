@@ -49,7 +49,7 @@ pub(crate) fn draw(journal: &Journal, resender: &str, run: &mut Run) {
     draw_controllers(journal, run);
 
     let mut steps: Vec<Step> =
-        run.groups.iter().flat_map(|group| steps_at(group, journal, resender)).collect();
+        run.groups.iter_mut().flat_map(|group| steps_at(group, journal, resender)).collect();
     steps.sort_by_key(|step| step.at);
     for shard in Shard::all() {
         draw_shard(journal, shard, &steps, run);
@@ -178,11 +178,12 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
     }
 }
 
-fn steps_at(group: &Group, journal: &Journal, resender: &str) -> Vec<Step> {
+/// Returns the controllers' requests to a group. Also shows the tester's replays as copies of the original requests.
+fn steps_at(group: &mut Group, journal: &Journal, resender: &str) -> Vec<Step> {
     let run = &group.run;
     let mut resent = journal.resent.iter().filter(|old| old.group.to_string() == group.name);
-    let mut steps = Vec::new();
-    for call in &run.calls {
+    let (mut steps, mut replays) = (Vec::new(), Vec::new());
+    for (position, call) in run.calls.iter().enumerate() {
         // A replayed request is sent as raw bytes, so take its decoded contents from the controller's original call.
         let original = if run.peers[call.from] == resender {
             resent.next().and_then(|old| {
@@ -196,10 +197,23 @@ fn steps_at(group: &Group, journal: &Journal, resender: &str) -> Vec<Step> {
             Some(call)
         };
         let Some(original) = original else { continue };
+        if original.from != call.from {
+            let sender = format!("tester as {}", run.peers[original.from]);
+            replays.push((position, sender, original.request.content));
+        }
         let sent = Duration::from_micros(original.request.sent + 1);
         if let Some(turn) = journal.turn_of(&run.peers[original.from], sent) {
             steps.extend(read_step(group, call, original, turn, journal));
         }
+    }
+
+    let Run { peers, calls, .. } = &mut group.run;
+    for (position, sender, content) in replays {
+        calls[position].request.content = content;
+        calls[position].from = peers.iter().position(|peer| *peer == sender).unwrap_or_else(|| {
+            peers.push(sender);
+            peers.len() - 1
+        });
     }
     steps
 }
