@@ -1,39 +1,45 @@
 //! Builds the list of steps in the timeline page's *why* tab. They are the same steps that the failure report quotes.
 
-use labrecord::model::{Mark, Micros, Run};
+use labrecord::model::{Micros, Run};
 use serde::Serialize;
 
 use crate::happened::{self, Protocol};
 
 /// One step in the explanation of a failure.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Step {
     /// The virtual time of the step.
     pub at: Micros,
-    /// The server or client, as an index into the run's peers. The index is out of range if the
-    /// step has no lane in the timeline.
-    pub server: usize,
-    /// The index of the corresponding event in the run, if there is one.
+    /// The name of the group that `server`, `event` and `call` belong to. Empty for the whole run.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub group: String,
+    /// The server or client that took the step, if there is one, as an index into the peers.
+    pub server: Option<usize>,
+    /// The index of the corresponding event, if there is one.
     pub event: Option<usize>,
     /// The index of the call whose request or reply the step describes, if there is one.
     pub call: Option<usize>,
+    /// The index of the client operation that the step describes, if there is one.
+    pub operation: Option<usize>,
     /// What happened.
     pub text: String,
-    /// `true` if the step violates the protocol.
+    /// `true` if the step violates the protocol, or is the operation that failed.
     pub wrong: bool,
 }
 
-/// Returns the steps that a run's report quotes, in chronological order.
+/// Returns the steps that a run's report quotes and the operation that failed, in chronological order.
 pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
-    let culprit = run.operations.iter().rfind(|op| op.mark == Some(Mark::Culprit));
-    let step = |happened::Step { at, text, peer, call, .. }| {
-        let name = peer.map(|peer| &run.peers[peer]);
-        let wrong =
-            call.is_none() && culprit.is_some_and(|op| (op.from, Some(&op.client)) == (at, name));
-        // Keep `call` only if the step has a `peer`. The page can look up a call by index only if the run has no server
-        // groups, and steps inside a group have no `peer`.
-        let call = peer.and(call);
-        Step { at, server: peer.unwrap_or(run.peers.len()), event: None, call, text, wrong }
+    let mut steps = happened::of(run, protocol);
+    let failed = happened::failed_operation(run, protocol);
+    let failed_operation = failed.as_ref().and_then(|step| step.operation);
+    // A report leaves out steps that do not fit, but the page has room.
+    steps.extend(failed.filter(|_| steps.iter().all(|step| step.operation != failed_operation)));
+    steps.sort_by_key(|step| step.at);
+
+    let convert = |step: happened::Step| {
+        let happened::Step { at, group, peer, event, call, operation, text, .. } = step;
+        let wrong = operation.is_some() && operation == failed_operation;
+        Step { at, group, server: peer, event, call, operation, text, wrong }
     };
-    happened::of(run, protocol).into_iter().map(step).collect()
+    steps.into_iter().map(convert).collect()
 }

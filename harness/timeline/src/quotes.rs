@@ -163,8 +163,9 @@ impl Tagger<'_, '_> {
 
     fn add(&mut self, event: &Event, weight: Weight, what: &str) {
         let text = format!("{} {what}", self.name(event));
-        self.steps
-            .extend(event.server.map(|server| self.group.step(server, event.at, weight, text)));
+        let step = event.server.map(|server| self.group.step(server, event.at, weight, text));
+        let event = self.group.run.events.element_offset(event);
+        self.steps.extend(step.map(|step| Step { event, ..step }));
     }
 
     /// Adds a step, preceded by the messages that may have caused it.

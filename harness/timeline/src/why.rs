@@ -31,6 +31,19 @@ impl Postmortem {
         postmortem
     }
 
+    /// Adds the violation that is blamed for the failure to the findings and the steps, unless they have it already.
+    pub(crate) fn include(&mut self, blamed: &Finding) {
+        if !self.findings.contains(blamed) {
+            self.findings.push(blamed.clone());
+            self.findings.sort_by_key(|found| found.at);
+        }
+        let step = step_of(blamed);
+        if !self.steps.contains(&step) {
+            self.steps.push(step);
+            self.steps.sort_by_key(|step| step.at);
+        }
+    }
+
     /// Returns a `Postmortem` whose only steps are the events quoted in the failure report. Does not check any rules.
     pub fn of_quotes(run: &Run) -> Postmortem {
         let subject =
@@ -52,16 +65,13 @@ impl Postmortem {
             found.at <= verdict.at && (index || term)
         };
         let last = findings.iter().skip(1).rev().filter(fits).take(FINDINGS);
-        let step = |&Finding { at, server, event, ref text, .. }| Step {
-            at,
-            server,
-            event: Some(event),
-            call: None,
-            text: text.clone(),
-            wrong: true,
-        };
-        let mut steps: Vec<Step> = last.chain(findings.first()).map(step).collect();
+        let mut steps: Vec<Step> = last.chain(findings.first()).map(step_of).collect();
         steps.reverse();
         Postmortem { findings, subject, steps }
     }
+}
+
+fn step_of(found: &Finding) -> Step {
+    let (server, event) = (Some(found.server), Some(found.event));
+    Step { at: found.at, server, event, text: found.text.clone(), wrong: true, ..Step::default() }
 }

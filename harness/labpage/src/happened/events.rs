@@ -65,7 +65,7 @@ fn operations(subject: &Subject<'_>) -> Vec<Step> {
     steps
 }
 
-fn quote(run: &Run, operation: &Operation, weight: Weight) -> Step {
+pub(super) fn quote(run: &Run, operation: &Operation, weight: Weight) -> Step {
     let Operation { client, call, answer, from, to, .. } = operation;
     let outcome = match (answer, to) {
         (Some(answer), Some(to)) => format!("returns {answer} at {}", seconds(*to)),
@@ -73,7 +73,8 @@ fn quote(run: &Run, operation: &Operation, weight: Weight) -> Step {
         (_, None) => "has no result".to_owned(),
     };
     let peer = run.peers.iter().position(|peer| peer == client);
-    Step { peer, ..Step::new(*from, weight, format!("{client}: {call} {outcome}")) }
+    let operation = run.operations.element_offset(operation);
+    Step { peer, operation, ..Step::new(*from, weight, format!("{client}: {call} {outcome}")) }
 }
 
 fn tracks(subject: &Subject<'_>) -> Vec<Step> {

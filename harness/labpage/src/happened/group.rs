@@ -112,7 +112,7 @@ impl<'a> Group<'a> {
 
     /// Creates a step taken by `peer`, which is a server or a client.
     pub fn step(&self, peer: usize, at: Micros, weight: Weight, text: String) -> Step {
-        Step { peer: self.name.is_empty().then_some(peer), ..Step::new(at, weight, text) }
+        Step { group: self.name.to_owned(), peer: Some(peer), ..Step::new(at, weight, text) }
     }
 
     /// Returns the full name of a server or client, such as `G2.S1`.

@@ -36,7 +36,7 @@ mod subject;
 use std::collections::VecDeque;
 
 use labrecord::finding::{Finding, Source};
-use labrecord::model::{Micros, Run, seconds};
+use labrecord::model::{Mark, Micros, Run, seconds};
 use labrecord::{LOCKS_HINT, Verdict};
 
 pub use self::attempts::{Answer, Attempt};
@@ -146,9 +146,14 @@ pub struct Step {
     pub weight: Weight,
     /// The text that the report shows for the step.
     pub text: String,
-    /// The server or client whose timeline lane shows the step, as an index into the whole run's `peers`. `None` if the
-    /// step belongs to no lane.
+    /// The name of the group that `peer`, `event` and `call` belong to. Empty for the whole run.
+    pub group: String,
+    /// The server or client whose timeline lane shows the step, as an index into its group's `peers`.
     pub peer: Option<usize>,
+    /// The event that the step describes, if any, as an index into its group's `events`.
+    pub event: Option<usize>,
+    /// The operation that the step quotes, if any, as an index into the whole run's `operations`.
+    pub operation: Option<usize>,
     /// The call that the step quotes, if any, as an index into its group's `calls`.
     pub call: Option<usize>,
 }
@@ -156,7 +161,8 @@ pub struct Step {
 impl Step {
     /// Creates a step that is not tied to any server, client or call.
     pub fn new(at: Micros, weight: Weight, text: String) -> Step {
-        Step { at, weight, text, peer: None, call: None }
+        let group = String::new();
+        Step { at, weight, text, group, peer: None, event: None, operation: None, call: None }
     }
 
     /// Appends a remark to the step's text.
@@ -232,6 +238,14 @@ pub fn beside(run: &Run, protocol: &dyn Protocol, progress: Option<&Progress>) -
     steps.sort_by_key(|step| step.at);
     steps.extend(activity);
     steps
+}
+
+/// Returns the step for the operation that went wrong, if the failed check marked it or named its client.
+pub(crate) fn failed_operation(run: &Run, protocol: &dyn Protocol) -> Option<Step> {
+    let subject = Subject::of(run, protocol)?;
+    let culprit = run.operations.iter().rfind(|op| op.mark == Some(Mark::Culprit));
+    let named = subject.operations.first().filter(|op| subject.names.contains(&&*op.client));
+    Some(events::quote(run, culprit.or(named.copied())?, Weight::Decisive))
 }
 
 /// Follows the operation that a run's failure is about.
