@@ -1,19 +1,5 @@
 // --- keyboard ---------------------------------------------------------------------------------------------
 
-const HELP = [
-  ["v", "go to the verdict"], ["w", "why: the steps that led to it; the rest is dimmed"],
-  ["j, k", "next, previous step of why"], ["n, p", "next, previous event"],
-  ["], [", "next, previous event of the selected server"], ["f, F", "next, previous fault or crash"],
-  ["1 … 9", "select S0 … S8"],
-  ["l", "where the run was lost: the next jump in the chance of this failure"],
-  ["/", "search; Enter goes to the next match"], ["d", "first difference, when two runs are compared"],
-  ["+, -, 0", "zoom in, out, all"], ["←, →", "move"],
-  ["z", "fold or unfold idle periods"],
-  ["space", "play"], ["r", "the ring"], ["Esc", "clear the selection and the search"], ["?", "this list"],
-];
-const RAFT_HELP = [["x, X", "next, previous violation"], ["h", "show heartbeats as arrows"]];
-const GROUP_HELP = [["g, G", "unfold the next, previous group"], ["u", "fold or unfold the selected group"]];
-
 function actions(app) {
   const { view } = app;
   const redraw = () => app.show();
@@ -28,7 +14,7 @@ function actions(app) {
     ArrowLeft: () => (view.pan(-0.15), redraw()), ArrowRight: () => (view.pan(0.15), redraw()),
     h: () => app.toggle("beats"), z: () => app.toggleFolds(), " ": () => app.togglePlay(), r: () => app.openTab("ring"),
     g: () => app.walkGroups(1), G: () => app.walkGroups(-1), u: () => app.toggleGroup(app.group),
-    "/": () => $("search").focus(), "?": () => app.toggleHelp(),
+    "/": () => $("search").focus(), "?": () => toggleHelp(app),
     Escape: () => { app.call = null; app.why = false; app.query = ""; $("search").value = ""; redraw(); },
   };
 }
@@ -78,54 +64,5 @@ function listen(app) {
   listenToMouse(app);
   $("report").addEventListener("toggle", () => app.show(), true);
   addEventListener("resize", () => app.show());
-  addEventListener("hashchange", () => app.readFragment());
-}
-
-function listenToMouse(app) {
-  for (const lanes of app.all) listenOn(app, lanes);
-  const map = $("map");
-  const jump = (event) => {
-    const u = (event.offsetX / map.clientWidth) * app.view.axis.length;
-    const half = (app.view.to - app.view.from) / 2;
-    app.view.set(u - half, u + half);
-    app.show();
-  };
-  map.addEventListener("pointerdown", (event) => {
-    map.setPointerCapture(event.pointerId);
-    jump(event);
-  });
-  map.addEventListener("pointermove", (event) => event.buttons && jump(event));
-}
-
-function listenOn(app, lanes) {
-  const { view } = app;
-  const { canvas } = lanes;
-  let drag = null;
-  canvas.addEventListener("wheel", (event) => {
-    if (event.ctrlKey || event.metaKey) view.zoom(Math.exp(-event.deltaY / 250), event.offsetX);
-    else if (Math.abs(event.deltaX) > Math.abs(event.deltaY) || event.shiftKey) view.pan((event.deltaX || event.deltaY) / 1200);
-    else return;
-    event.preventDefault();
-    app.show();
-  }, { passive: false });
-  canvas.addEventListener("pointerdown", (event) => {
-    if (event.button !== 0) return;
-    drag = { x: event.clientX, from: view.from, to: view.to, moved: false };
-    canvas.setPointerCapture(event.pointerId);
-  });
-  canvas.addEventListener("pointermove", (event) => {
-    if (!drag) return app.hover(lanes, event.offsetX, event.offsetY);
-    const dx = event.clientX - drag.x;
-    if (Math.abs(dx) > 4) drag.moved = true;
-    if (drag.moved) {
-      const by = (dx / (view.width - view.left)) * (drag.to - drag.from);
-      view.set(drag.from - by, drag.to - by);
-      app.show();
-    }
-  });
-  canvas.addEventListener("pointerup", (event) => {
-    if (drag && !drag.moved) app.click(lanes, event.offsetX, event.offsetY);
-    drag = null;
-  });
-  canvas.addEventListener("pointerleave", () => ($("tip").hidden = true));
+  addEventListener("hashchange", () => readFragment(app));
 }

@@ -3,71 +3,6 @@
 const LEFT = 112;
 /// The height of a band in a lane of full size.
 const BAND = { leader: 20, candidate: 14, follower: 6 };
-/// The height of a server's lane. Below `full`, its contents shrink.
-const LANE = { least: 27, full: 54, most: 84 };
-/// The heights of a track, and of a group's own row.
-const ROW = { track: 14, group: 18 };
-
-/// Returns the rows from top to bottom. Together they are at most `room` pixels high, unless lanes would be unreadable.
-function layOut(recording, keyOnly, unfolded, room) {
-  const rows = [];
-  let y = 0;
-  const add = (kind, h, name, more = {}) => {
-    rows.push({ kind, y, h, name, ...more });
-    y += h;
-  };
-  add("axis", 22, "time");
-  if (recording.samples.length) add("risk", 44, "chance of\nthis failure");
-  if (recording.run.checks.length) add("checks", 20, "test");
-  if (recording.isRaft) add("rules", 16, "rules");
-  if (recording.faults.length) add("faults", 18, "faults");
-  if (recording.outages.length) add("links", 16, "links down");
-  const tracksOf = (server) => recording.tracks.filter((track) => track.server === server);
-  const addTracks = (server) => tracksOf(server).forEach((track) => add("track", ROW.track, track.name, { track }));
-  addTracks(undefined);
-  const shown = recording.run.operations.filter((op) => keyOnly === null || op.key === keyOnly);
-  // A client without operations still needs a row for its messages.
-  const callers = keyOnly === null ? recording.run.peers.slice(recording.servers).filter((name) => !rows.some((row) => row.name === name)) : [];
-  const clients = [...new Set([...shown.map((op) => op.client), ...callers])].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
-  const folding = recording.groups.filter((group) => recording.hasGroups && group.members.length > 1);
-  const isOpen = (group) => !folding.includes(group) || unfolded.has(group.name);
-  const servers = recording.groups.filter(isOpen).flatMap((group) => group.members);
-  const legend = 20;
-  const fixed = legend + folding.length * ROW.group + servers.flatMap(tracksOf).length * ROW.track;
-  const marked = new Set(shown.filter((op) => op.mark).map((op) => op.client));
-  const shares = shareRows(recording, clients, marked);
-  const each = clamp((room - y - fixed - servers.length * 40) / shares.length, Math.min(5, 60 / shares.length), recording.isRaft ? 17 : 30);
-  for (const names of shares) {
-    const [client] = names;
-    const height = Math.max(each, client === recording.culprit?.client ? 17 : marked.has(client) ? Math.min(68 / marked.size, 17) : 0);
-    const operations = shown.filter((op) => names.includes(op.client));
-    add("client", height, names.length > 1 ? `${client} and ${names.length - 1} more` : client, { operations, names });
-  }
-  const lane = clamp(Math.floor((room - y - fixed) / servers.length), LANE.least, LANE.most);
-  const scale = Math.min(1, lane / LANE.full);
-  for (const group of recording.groups) {
-    if (folding.includes(group)) add("group", ROW.group, group.name, { group, isOpen: isOpen(group), scale: 0 });
-    for (const server of isOpen(group) ? group.members : []) {
-      add("server", lane, recording.name(server), { server, scale });
-      addTracks(server);
-    }
-  }
-  add("legend", legend, recording.isRaft ? "terms" : "signs");
-  return rows;
-}
-
-/// Returns the names of the clients in each row. If there are many, those that are not active at the same time share one.
-function shareRows(recording, clients, marked) {
-  if (clients.length <= 10) return clients.map((client) => [client]);
-  const rows = [];
-  const period = (client) => recording.activity.get(client) ?? { from: 0, to: 0 };
-  for (const client of clients.toSorted((a, b) => period(a).from - period(b).from)) {
-    const free = rows.find((row) => !marked.has(client) && !marked.has(row[0]) && period(row.at(-1)).to < period(client).from);
-    if (free) free.push(client);
-    else rows.push([client]);
-  }
-  return rows;
-}
 
 class Lanes {
   constructor(app, recording, canvas) {
@@ -110,7 +45,7 @@ class Lanes {
     this.drawBackground();
     for (const row of this.rows) this["draw_" + row.kind](row);
     drawMessages(this);
-    this.drawSteps();
+    drawBadges(this);
     this.drawNames();
     this.drawCursor();
     this.labels.draw();
@@ -429,30 +364,6 @@ class Lanes {
     c.restore();
   }
 
-  drawSteps() {
-    if (!this.steps) return;
-    const { c, view, recording } = this;
-    this.steps.forEach((step) => {
-      const call = recording.run.calls[step.call];
-      for (const reply of [false, true]) {
-        const leg = reply ? call?.reply : call?.request;
-        if (leg?.arrived === undefined) continue;
-        const [from, to] = reply ? [call.to, call.from] : [call.from, call.to];
-        arrow(this, { from, to, sent: leg.sent, arrived: leg.arrived, fate: "usual", reply, kind: kindOf(recording.method(call)), copies: [] }, { bold: true });
-      }
-    });
-    const places = spread(this.steps.map((step) => ({ x: view.x(step.at), y: this.middle[step.server] })), view.width);
-    this.steps.forEach((step, n) => {
-      const { x, y, numberX } = places[n];
-      if (numberX === undefined) return;
-      const back = step.wrong ? colours.bad : colours.mark;
-      c.fillStyle = back;
-      this.dot(x, y, 4); // remains if there is no room for the number
-      const rank = n === this.app.step ? RANK.selected : step.wrong ? RANK.failure : RANK.event;
-      this.text(String(n + 1), numberX, y + 0.5, { align: "center", size: 12, bold: true, colour: colours.back, back, rank });
-    });
-  }
-
   drawNames() {
     const { c } = this;
     c.fillStyle = colours.back;
@@ -550,19 +461,4 @@ class Lanes {
   text(text, x, y, options) {
     if (x >= LEFT) this.labels.add(text, x, y, options);
   }
-}
-
-/// Gives each visible step a place for its number. Steps of one lane that share an instant stand side by side, in order.
-function spread(places, width) {
-  const ROOM = 24;
-  const visible = places.filter(({ x, y }) => x >= LEFT && x <= width && y !== undefined);
-  for (const y of new Set(visible.map((place) => place.y))) {
-    const lane = visible.filter((place) => place.y === y);
-    let previous = -Infinity;
-    for (const place of lane) previous = place.numberX = Math.max(place.x, previous + ROOM);
-    // The last steps are often at the right edge.
-    let next = width + ROOM / 2;
-    for (const place of lane.reverse()) next = place.numberX = Math.min(place.numberX, next - ROOM);
-  }
-  return places;
 }

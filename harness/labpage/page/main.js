@@ -220,68 +220,6 @@ class App {
     this.choose(groups.at((groups.indexOf(this.group) + by) % groups.length).first);
   }
 
-  click(lanes, x, y) {
-    const row = lanes.rows.find((r) => y >= r.y && y < r.y + r.h);
-    if (x < LEFT) return row?.group ? this.toggleGroup(row.group) : row?.kind === "server" && this.choose(row.server);
-    if (lanes.recording === this.recording) {
-      const message = messageAt(lanes, x, y);
-      if (message) {
-        this.call = message.call;
-        this.server = message.from < lanes.recording.servers ? message.from : message.to;
-        return this.goTime(message.sent, false);
-      }
-      const t = this.view.t(x);
-      const own = row?.kind === "server" ? lanes.recording.momentsOf(row.server) : lanes.recording.moments;
-      if (row?.kind === "server") this.server = row.server;
-      const i = partition(own, (m) => m.at > t);
-      const near = [own[i - 1], own[i]].filter((m) => m && Math.abs(this.view.x(m.at) - x) < 7)[0];
-      this.call = null;
-      if (near) return this.stop(near, false);
-    }
-    this.goTime(this.view.t(x), false);
-  }
-
-  hover(lanes, x, y) {
-    const tip = $("tip");
-    const message = x > LEFT ? messageAt(lanes, x, y) : null;
-    const row = lanes.rows.find((r) => y >= r.y && y < r.y + r.h);
-    let text = "";
-    if (message) {
-      const name = lanes.recording.method(lanes.recording.run.calls[message.call]);
-      const fate = { lost: ", lost", no_path: ", no path", late: ", held back", discarded: ", discarded" }[message.fate] ?? "";
-      text = `${message.reply ? "reply to " : ""}${name}, ${lanes.recording.name(message.from)} to ${lanes.recording.name(message.to)}${fate}: ${lanes.recording.brief(message)}`;
-    } else if (row?.kind === "rules") {
-      const finding = this.storyOf(lanes.recording).findings.find((f) => Math.abs(this.view.x(f.at) - x) < 7);
-      text = finding?.text ?? "";
-    } else if (row?.kind === "links") {
-      text = lanes.recording.outageAt(this.view.t(x))?.text ?? "";
-    } else if (row?.kind === "faults") {
-      const near = lanes.recording.faults.filter((fault) => Math.abs(this.view.x(fault.at) - x) < 4);
-      text = near.slice(0, 12).map((fault) => lanes.recording.sentence(fault)).join("; ");
-    } else if (row?.kind === "track") {
-      const near = row.track.markers.filter((marker) => Math.abs(this.view.x(marker.at) - x) < 5).slice(0, 12);
-      const said = [lanes.recording.spanAt(row.track, this.view.t(x))?.label, ...near.map((marker) => marker.text)].filter(Boolean);
-      text = [row.name, said.join("; ")].filter(Boolean).join(": ");
-    } else if (row?.kind === "server" && !lanes.recording.groupOf[row.server].isRaft) {
-      const near = lanes.recording.states.tracks[row.server].lines.filter((line) => Math.abs(this.view.x(line.at) - x) < 4);
-      text = near.slice(0, 12).map((line) => line.text).join("; ");
-    } else if (row?.kind === "risk") {
-      text = describeSample(lanes, x);
-    } else if (row?.kind === "client") {
-      const [from, to] = [this.view.t(x - 3), this.view.t(x)];
-      const op = row.operations.findLast((o) => o.from <= to && from <= (o.to ?? lanes.recording.end));
-      text = op ? `${op.client}: ${op.call}${op.answer ? " → " + op.answer : ""}` : "";
-    } else if (row?.kind === "checks") {
-      const t = this.view.t(x);
-      text = lanes.recording.run.checks.filter((k) => k.from <= t && t <= k.to).map((k) => (k.ok ? "✓ " : "✕ ") + k.what).join("; ");
-    }
-    tip.hidden = !text;
-    tip.textContent = text;
-    const stage = $("stage").getBoundingClientRect(), own = lanes.canvas.getBoundingClientRect();
-    tip.style.left = Math.max(0, Math.min(x + 14, this.view.width - 320)) + "px";
-    tip.style.top = own.top - stage.top + $("stage").scrollTop + y + 16 + "px";
-  }
-
   // --- switches ---
 
   toggle(name) {
@@ -294,18 +232,6 @@ class App {
     this.view.axis.fold(!this.view.axis.folded);
     this.view.set(this.view.axis.toU(from), this.view.axis.toU(to));
     this.show();
-  }
-
-  toggleHelp() {
-    const dialog = $("keys");
-    if (dialog.open) return dialog.close();
-    const list = make("dl");
-    const { isRaft, hasGroups, tracks } = this.recording;
-    const signs = (isRaft ? LEGEND : PLAIN_LEGEND) + COMMON_LEGEND + (tracks.length ? TRACK_LEGEND : "");
-    [...HELP, ...isRaft ? RAFT_HELP : [], ...hasGroups ? GROUP_HELP : []].forEach(([key, text]) => list.append(make("dt", "", key), make("dd", "", text)));
-    dialog.replaceChildren(make("h2", "", "Keys"), list, make("h2", "", "Signs"), make("p", "", signs));
-    dialog.showModal();
-    dialog.addEventListener("click", () => dialog.close(), { once: true });
   }
 
   openTab(name) {
@@ -370,88 +296,9 @@ class App {
     drawLogs(this);
     drawState(this);
     ({ events: drawEvents, steps: drawSteps, rules: drawRules, locks: drawLocks, ring: drawRing })[this.tab](this);
-    this.writeFragment();
+    writeFragment(this);
     document.documentElement.dataset.ready = "yes";
   }
-
-  // --- the current moment, as the fragment of the address ---
-
-  writeFragment() {
-    if (this.playing) return;
-    const { view } = this;
-    const parts = [`t=${Math.round(this.t)}`, `s=${this.server}`, `view=${Math.max(0, Math.round(view.firstTime))}-${Math.round(view.lastTime)}`];
-    if (this.exact !== null) parts.push(`event=${this.exact}`);
-    if (this.call !== null) parts.push(`call=${this.call}`);
-    if (this.why) parts.push("why");
-    if (this.unfolded.size) parts.push(`open=${[...this.unfolded].map(encodeURIComponent)}`);
-    this.fragment = "#" + parts.join("&");
-    history.replaceState(null, "", this.fragment);
-  }
-
-  readFragment() {
-    if (!location.hash || location.hash === this.fragment) return false;
-    const parts = new Map(location.hash.slice(1).split("&").map((part) => part.split("=")));
-    const whole = (name) => (/^\d+$/.test(parts.get(name) ?? "") ? Number(parts.get(name)) : null);
-    if (whole("t") === null) return false;
-    const [from, to] = (parts.get("view") ?? "").split("-").map(Number);
-    if (to > from) this.view.set(this.view.axis.toU(from), this.view.axis.toU(to));
-    this.server = Math.min(whole("s") ?? 0, this.recording.servers - 1);
-    const open = parts.get("open")?.split(",") ?? [];
-    this.unfolded = new Set(this.recording.groups.map((group) => group.name).filter((name) => open.includes(encodeURIComponent(name))));
-    this.why = parts.has("why");
-    if (this.why) this.openTab("steps");
-    const call = whole("call");
-    this.goTime(whole("t"));
-    this.call = call !== null && call < this.recording.run.calls.length ? call : null;
-    const event = whole("event");
-    if (event !== null && event < this.recording.run.events.length) this.exact = event;
-    return true;
-  }
-}
-
-const LEGEND = "Lanes: colour and number are the term, and later terms are darker; a thick band is a leader, a hatched one a candidate, a thin one a follower. "
-  + "✝ crash, ↑ restart. Ticks below: saves. Above: ▲ commit, • apply, ◆ snapshot. Dots below: heartbeats. "
-  + "Violet votes, blue appends, teal snapshots, green clients. ";
-const PLAIN_LEGEND = "Lanes: a grey band is a server that is up. ✝ crash, ↑ restart. Ticks below: saves. Dots above: log lines. "
-  + "Blue messages are between servers, green ones are of clients. ";
-const TRACK_LEGEND = " Coloured rows are added by the lab; point at a bar or a mark to read it.";
-const COMMON_LEGEND = "Arrows: solid requests, dashed replies; ✕ lost, ⊘ no path, … held back, ○ discarded because the caller had given up, ×2 a second copy. "
-  + "Grey parts are folded idle periods. "
-  + "Chance of this failure: how many runs fail in the same way if they equal this one up to that time and then continue at random.";
-
-/// Draws the overview of the whole run: terms, faults, findings, and the part that is on screen.
-function drawMap(app) {
-  const canvas = $("map");
-  const ratio = devicePixelRatio || 1;
-  const [width, height] = [canvas.clientWidth, 30];
-  canvas.width = width * ratio;
-  canvas.height = height * ratio;
-  const c = canvas.getContext("2d");
-  c.setTransform(ratio, 0, 0, ratio, 0, 0);
-  const { recording, view } = app;
-  const x = (t) => (view.axis.toU(t) / view.axis.length) * width;
-  const each = 22 / recording.servers;
-  recording.states.bands.forEach((bands, s) => {
-    for (const band of bands) {
-      const a = Math.round(x(band.from)), b = Math.round(x(band.to));
-      if (a === b) continue;
-      c.globalAlpha = band.role === "leader" ? 1 : 0.3;
-      c.fillStyle = recording.terms.colour(band.term);
-      c.fillRect(a, 4 + s * each, b - a, Math.max(1, each - 1));
-    }
-  });
-  c.globalAlpha = 1;
-  c.fillStyle = colours.warn;
-  for (const at of new Set(recording.faults.map((fault) => Math.round(x(fault.at))))) c.fillRect(at, 26, 1, 4);
-  c.fillStyle = colours.bad;
-  for (const finding of app.story.findings) c.fillRect(x(finding.at) - 1, 0, 2.5, 30);
-  if (recording.run.verdict) c.fillRect(x(recording.run.verdict.at) - 1, 0, 2.5, 30);
-  c.strokeStyle = colours.text;
-  c.lineWidth = 1.5;
-  const [a, b] = [(view.from / view.axis.length) * width, (view.to / view.axis.length) * width];
-  c.strokeRect(a + 0.75, 1, Math.max(3, b - a - 1.5), 28);
-  c.fillStyle = colours.text;
-  c.fillRect(x(app.t) - 0.5, 0, 1.5, 30);
 }
 
 async function start() {
@@ -474,7 +321,7 @@ async function start() {
   sizeLogs(app.recording);
   app.lanes.arrange(app.room);
   app.openTab(app.recording.blocked.length ? "locks" : app.recording.run.verdict && (app.recording.isRaft || app.story.steps.length) ? "steps" : "events");
-  if (!app.readFragment()) {
+  if (!readFragment(app)) {
     const { mistake } = app.story;
     if (app.comparison) app.goDifference();
     else if (mistake) app.goEvent(mistake.event, mistake.at, mistake.server);

@@ -14,22 +14,31 @@ const TEMPLATE: &str = include_str!("../page/page.html");
 pub const STYLE: &str = include_str!("../page/page.css");
 
 /// The page's scripts, in dependency order.
-const SCRIPTS: [&str; 17] = [
+const SCRIPTS: &[&str] = &[
     include_str!("../page/util.js"),
     include_str!("../page/data.js"),
+    include_str!("../page/moments.js"),
     include_str!("../page/state.js"),
     include_str!("../page/axis.js"),
     include_str!("../page/colour.js"),
     include_str!("../page/labels.js"),
+    include_str!("../page/layout.js"),
     include_str!("../page/lanes.js"),
+    include_str!("../page/badges.js"),
+    include_str!("../page/map.js"),
     include_str!("../page/risk.js"),
     include_str!("../page/locks.js"),
     include_str!("../page/messages.js"),
     include_str!("../page/logs.js"),
     include_str!("../page/panels.js"),
+    include_str!("../page/events.js"),
+    include_str!("../page/rules.js"),
     include_str!("../page/ring.js"),
     include_str!("../page/story.js"),
     include_str!("../page/compare.js"),
+    include_str!("../page/address.js"),
+    include_str!("../page/help.js"),
+    include_str!("../page/pointer.js"),
     include_str!("../page/keys.js"),
     include_str!("../page/main.js"),
 ];
