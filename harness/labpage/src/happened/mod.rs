@@ -240,12 +240,18 @@ pub fn beside(run: &Run, protocol: &dyn Protocol, progress: Option<&Progress>) -
     steps
 }
 
-/// Returns the step for the operation that went wrong, if the failed check marked it or named its client.
+/// Returns the step for the operation that went wrong, if the recording shows which one did.
 pub(crate) fn failed_operation(run: &Run, protocol: &dyn Protocol) -> Option<Step> {
-    let subject = Subject::of(run, protocol)?;
-    let culprit = run.operations.iter().rfind(|op| op.mark == Some(Mark::Culprit));
-    let named = subject.operations.first().filter(|op| subject.names.contains(&&*op.client));
-    Some(events::quote(run, culprit.or(named.copied())?, Weight::Decisive))
+    let Subject { verdict, operations, names, .. } = Subject::of(run, protocol)?;
+    let marked = run.operations.iter().rfind(|op| op.mark == Some(Mark::Culprit));
+    let named =
+        operations.into_iter().next().filter(|op| op.to.is_none() || names.contains(&&*op.client));
+    // A switch to another task takes time, so a check that fails in the same microsecond has looked at this result.
+    let checked = run
+        .operations
+        .iter()
+        .rfind(|op| verdict.kind == Verdict::Safety && op.to == Some(verdict.at));
+    Some(events::quote(run, marked.or(named).or(checked)?, Weight::Decisive))
 }
 
 /// Follows the operation that a run's failure is about.

@@ -1,5 +1,6 @@
 //! Checks that a timeline page shows the right steps, and that its embedded run can be read back.
 
+use serde_json::json;
 use timeline::model::Group;
 use timeline::why::Postmortem;
 use timeline::{Run, page, page_beside, run_of_file};
@@ -25,6 +26,21 @@ fn a_vote_lost_in_a_crash_is_explained_from_the_start() {
     let places: Vec<_> =
         wanted.iter().map(|want| texts.iter().position(|text| text == want)).collect();
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{texts:#?}");
+}
+
+#[test]
+fn the_operation_whose_result_fails_the_test_is_a_wrong_step() {
+    let mut run = run("elected; 9000 fails safety servers:[0]");
+    let read = |from, to| json!({ "client": "on S0", "key": "", "call": "read()", "from": from, "to": to });
+    run.operations = serde_json::from_value(json!([read(8000, 9000), read(8500, 8999)])).unwrap();
+    let wrong = |run: &Run| {
+        let steps = Postmortem::of(run).steps.into_iter();
+        steps.filter(|step| step.wrong).map(|step| step.operation).collect::<Vec<_>>()
+    };
+    assert_eq!(wrong(&run), [Some(0)]);
+
+    run.operations.remove(0);
+    assert_eq!(wrong(&run), [], "an operation that returned earlier has passed its checks");
 }
 
 #[test]
