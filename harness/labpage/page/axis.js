@@ -106,10 +106,10 @@ class View {
     this.set(this.from + by, this.to + by);
   }
 
-  /// Centres the view on a time, unless it is on screen already.
-  reveal(t) {
+  /// Centres the view on a time, unless it is on screen already, at least `margin` of the view away from its edges.
+  reveal(t, margin = 0.03) {
     const u = this.axis.toU(t), length = this.to - this.from;
-    if (u < this.from || u > this.to) this.set(u - length / 2, u + length / 2);
+    if (u < this.from + margin * length || u > this.to - margin * length) this.set(u - length / 2, u + length / 2);
   }
 
   frame(from, to) {

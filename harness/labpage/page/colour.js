@@ -1,6 +1,6 @@
 // --- colours, from the page's style ----------------------------------------------------------------
 
-const colours = {};
+const colours = Object.create(null);
 
 function readColours() {
   const style = getComputedStyle(document.documentElement);

@@ -4,7 +4,7 @@ class Comparison {
   /// `compared` has the other run's analysis and the first difference, which `timeline compare` also prints.
   constructor(other, compared) {
     const { run, story, groups } = joinGroups(other, compared.other);
-    this.other = new Recording({ run, groups });
+    this.other = new Recording({ run, story, groups });
     this.story = story;
     this.summary = compared.first.summary;
     [this.here, this.there] = compared.first.next;

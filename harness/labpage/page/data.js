@@ -8,7 +8,7 @@ function joinGroups(whole, story = { findings: [], steps: [], subject: { servers
     name, first, members: [...Array(run.servers).keys()].map((s) => first + s), isRaft: isRaft(run),
     hasMajority: isRaft(run) && !run.extensions?.includes("membership"),
   });
-  if (!whole.groups?.length) return { run: whole, story, groups: [outline("", whole, 0)] };
+  if (!whole.groups?.length) return { run: whole, story: { ...story, ...blameIn(story, story.findings) }, groups: [outline("", whole, 0)] };
 
   const peers = [], groups = [];
   for (const { name, run } of whole.groups) {
@@ -17,7 +17,7 @@ function joinGroups(whole, story = { findings: [], steps: [], subject: { servers
   }
   const lists = { events: [], calls: [], methods: [], contents: [], gaps: [], derived: [], waiting: [], tracks: [] };
   const run = { ...whole, ...lists, servers: peers.length, peers };
-  const joined = { ...story, findings: [], steps: [] };
+  const joined = { ...story, findings: [], steps: [] }, movers = new Map();
   const parts = [{ part: whole, told: story }, ...whole.groups.map((group, n) => ({ part: group.run, told: story.groups?.[n], group: groups[n] }))];
   for (const { part, told, group } of parts) {
     const numbers = [...group?.members ?? []];
@@ -26,12 +26,17 @@ function joinGroups(whole, story = { findings: [], steps: [], subject: { servers
     const events = part.events.map(moved);
     for (const event of events) if (event.what.link?.to !== undefined) event.what = { link: { ...event.what.link, to: numbers[event.what.link.to] } };
     // Until the events are sorted, a step holds its event itself.
-    const step = (item) => ({
-      ...moved(item), text: group?.name ? `${group.name}: ${item.text}` : item.text,
-      event: events[item.event], call: (item.call ?? null) === null ? null : run.calls.length + item.call,
-    });
-    joined.findings.push(...(told?.findings ?? []).map(step));
-    joined.steps.push(...(told?.steps ?? []).map(step));
+    const calls = run.calls.length;
+    const move = (item) => ({ ...moved(item), event: events[item.event], call: (item.call ?? null) === null ? null : calls + item.call });
+    const step = (item) => ({ ...move(item), text: group.name ? `${group.name}: ${item.text}` : item.text });
+    movers.set(group?.name, move);
+    if (group && told) {
+      const findings = told.findings.map(step);
+      joined.findings.push(...findings);
+      joined.steps.push(...told.steps.map(step));
+      joined.has_known_messages &&= told.has_known_messages;
+      if (findings[told.cause]) Object.assign(joined, blameIn(told, findings));
+    }
     if (told?.unchecked?.length) joined.unchecked = told.unchecked;
     if (group && told?.subject.servers.length) joined.subject = { ...told.subject, servers: told.subject.servers.map((s) => numbers[s]) };
 
@@ -45,16 +50,24 @@ function joinGroups(whole, story = { findings: [], steps: [], subject: { servers
     run.derived.push(...(part.derived ?? []).map((s) => numbers[s]));
     run.gaps.push(...part.gaps.filter((gap) => !run.gaps.includes(gap)));
   }
+  // The whole run's steps use the numbers of the group that they are about.
+  joined.steps.unshift(...story.steps.map((step) => (movers.get(step.group ?? "") ?? movers.get(undefined))(step)));
   const byTime = (a, b) => a.at - b.at;
   const places = new Map(run.events.sort(byTime).map((event, i) => [event, i]));
   for (const list of [joined.findings, joined.steps]) for (const item of list.sort(byTime)) item.event = places.get(item.event) ?? null;
   return { run, story: joined, groups };
 }
 
+/// Returns the violation that could have caused the failure, and the same again as `mistake` if the page opens there.
+function blameIn({ cause, opens_at_cause }, findings) {
+  return { blamed: findings[cause], mistake: opens_at_cause ? findings[cause] : undefined };
+}
+
 /// A recorded run, with everything that the page derives from it.
 class Recording {
-  constructor({ run, groups }) {
+  constructor({ run, story, groups }) {
     this.run = run;
+    this.story = story;
     this.servers = run.servers;
     this.groups = groups;
     this.groupOf = groups.flatMap((group) => group.members.map(() => group));
@@ -72,18 +85,17 @@ class Recording {
     this.blocked = run.verdict?.kind === "deadlock" ? waitingTasks(run).filter((task) => task.holds.length) : [];
     this.samples = (run.risk?.samples ?? []).filter((sample) => sample.runs > 0);
     this.jumps = run.risk?.jumps ?? [];
-    this.moments = this.collect();
+    this.keys = [...new Set(run.operations.map((op) => op.key))];
+    this.subjects = new Set(run.events.filter(({ what }) => what.log?.topic === "subject").map(({ what }) => what.log.text));
+    this.moments = collectMoments(this);
+    this.steps = this.moments.filter((m) => m.kind === "step").sort((a, b) => a.step - b.step);
+    this.violations = this.moments.filter((m) => m.kind === "violation");
     this.faults = this.moments.filter((m) => m.fault);
     this.maxFlight = this.messages.reduce((most, m) => Math.max(most, (m.lastArrival ?? m.sent) - m.sent), 0);
   }
 
   name(peer) {
     return this.run.peers[peer] ?? "?";
-  }
-
-  /// Returns a moment's text, preceded by its server if it has one.
-  sentence({ server, text }) {
-    return server === undefined ? text : `${this.name(server)} ${text}`;
   }
 
   method(call) {
@@ -149,42 +161,14 @@ class Recording {
     return periods;
   }
 
-  momentsOf(server) {
-    return this.moments.filter((m) => m.server === server);
-  }
-
   /// Returns the times that must not be folded away.
   busyTimes() {
-    const { checks, operations, verdict } = this.run;
-    const periods = [...operations, ...this.jumps].flatMap(({ from, to }) => [from, to ?? from]);
-    return this.moments.map((m) => m.at).concat(periods, checks.filter((check) => !check.ok).map((check) => check.to), verdict?.at ?? 0);
+    const busy = this.moments.filter((m) => !m.message?.beat && m.kind !== "check").map((m) => m.at);
+    return busy.concat(this.jumps.map((jump) => jump.from), this.run.checks.filter((check) => !check.ok).map((check) => check.to));
   }
 
   outageAt(t) {
     return this.outages.find(({ from, to }) => from <= t && t <= to);
-  }
-
-  /// Returns the moments at which the cursor can stop: events in words, without heartbeats and single links.
-  collect() {
-    const moments = [];
-    this.run.events.forEach((event, i) => {
-      const kind = kindOfEvent(event);
-      if (kind === "link") return; // the row of faults summarizes them
-      if (kind === "killed" || kind === "paused" || kind === "resumed") return; // the test logs them as well
-      moments.push(new Moment(this, event.at, event.server, kind, i));
-    });
-    for (const m of this.messages) {
-      if (m.beat || m.reply && m.arrived === undefined) continue;
-      moments.push(new Moment(this, m.reply ? m.arrived : m.sent, m.reply ? m.to : m.from, "message", undefined, m));
-    }
-    for (const { name, server, spans, markers } of this.tracks) {
-      for (const { at, text } of [...spans.map(({ from, label }) => ({ at: from, text: label })), ...markers]) {
-        moments.push(Object.assign(new Moment(this, at, server, "track"), { said: `${name}: ${text}` }));
-      }
-    }
-    moments.sort((a, b) => a.at - b.at || (a.event ?? 1e9) - (b.event ?? 1e9));
-    moments.forEach((moment, i) => (moment.i = i));
-    return moments;
   }
 
   /// Returns the span of a track at a time, if there is one.
@@ -195,14 +179,6 @@ class Recording {
   /// Returns the name of a message's method, without that of its service.
   methodOf(m) {
     return this.method(this.run.calls[m.call]).replace(/^\w+\./, "");
-  }
-
-  describeMoment({ server, kind, event, message: m }) {
-    if (!m) return describe(this.run.events[event]) + (kind === "state" && this.states.isDerived(server) ? " (derived)" : "");
-    const name = this.methodOf(m);
-    if (m.reply) return `receives the reply to ${name} from ${this.name(m.from)}: ${this.brief(m)}`;
-    const fate = { lost: ", which is lost", no_path: ", which finds no path", late: ", which comes too late" }[m.fate] ?? "";
-    return `sends ${name} to ${this.name(m.to)}${fate}: ${this.brief(m)}`;
   }
 
   /// Returns a message's contents in short form, without JSON's punctuation.
@@ -258,7 +234,6 @@ function kindOfEvent(event) {
 /// Describes an event in words.
 function describe(event) {
   const what = event.what;
-  if (what === "started") return event.at > 1000 ? "starts from its disk" : "starts";
   if (what === "crashed") return "crashes";
   if (what === "refused") return "refuses a command, although it leads";
   if (what.state) return describeChange(what.state);

@@ -1,36 +1,123 @@
-/// Number of events shown before the cursor, and after it.
-const AROUND = 25;
+// @ts-check
+// The list of events, and the search.
 
-function drawEvents(app) {
-  const tab = $("events");
-  const { moments } = app.recording;
-  const list = make("ul", "list");
-  const middle = app.moment;
-  const wanted = app.query.toLowerCase();
-  let here = null;
-  const shown = [];
-  for (let i = middle, n = 0; i >= 0 && n < AROUND; i--) if (matches(moments[i], wanted)) (shown.unshift(moments[i]), n++);
-  for (let i = middle + 1, n = 0; i < moments.length && n < AROUND; i++) if (matches(moments[i], wanted)) (shown.push(moments[i]), n++);
-  for (const moment of shown) {
-    const row = momentRow(app, moment);
-    if (moment.i === middle) {
-      row.classList.add("here");
-      row.setAttribute("aria-current", "true");
-      here = row;
-    }
-    list.append(row);
+/* global $, describeLeg, link, make, number, partition, seconds */
+/* exported drawEvents, goMatch, momentRow, showRow */
+
+/** How many events are listed before the cursor, and after it. */
+const AROUND = { events: 25, matches: 100 };
+
+/**
+ * The page prints a field as `term 3`, `term: 3` or `term:3`, depending on its room. A search ignores that difference.
+ * @param {string} text
+ */
+function plain(text) {
+  return text.toLowerCase().replace(/[\s{}":,;]+/g, " ");
+}
+
+/**
+ * Returns everything that the page prints about a moment.
+ * @param {Moment} moment
+ */
+function printed({ recording, at, sentence, message }) {
+  const line = `${seconds(at)} ${sentence}`;
+  if (!message) return line;
+  const call = recording.run.calls[message.call];
+  const leg = message.reply ? call.reply : call.request;
+  const ends = `${recording.method(call)} ${recording.name(message.from)} to ${recording.name(message.to)}`;
+  return `${line} | ${ends} | ${message.reply ? "reply" : "request"} ${describeLeg(leg)} | ${recording.content(leg) ?? ""}`;
+}
+
+/** @type {{query: string, found: Moment[]}} */
+let lastSearch = { query: "", found: [] };
+
+/**
+ * Returns the moments that match the search, including hidden heartbeats.
+ * @param {App} app
+ */
+function search({ recording, query }) {
+  if (query !== lastSearch.query) {
+    const wanted = plain(query).trim();
+    lastSearch = { query, found: recording.moments.filter((m) => (m.searchable ??= plain(printed(m))).includes(wanted)) };
   }
-  tab.replaceChildren(shown.length ? list : make("p", "hint", "Nothing found."));
-  if (here) tab.scrollTop = here.offsetTop - tab.clientHeight / 2;
+  return lastSearch.found;
 }
 
-function matches(moment, wanted) {
-  return !wanted || moment.text.toLowerCase().includes(wanted) || moment.recording.name(moment.server).toLowerCase() === wanted;
+/**
+ * Returns the matches to list. Heartbeats would bury the others, so they count only if shown, or if nothing else matches.
+ * @param {App} app
+ */
+function matches(app) {
+  const all = search(app);
+  const notable = all.filter((m) => app.beats || !m.isRoutine);
+  return notable.length ? notable : all;
 }
 
-function momentRow(app, moment) {
-  const who = moment.server === undefined ? "" : app.recording.name(moment.server);
-  const row = make("li", "", make("time", "", seconds(moment.at)), make("span", "who", who), make("span", "", moment.text));
+/**
+ * Goes to the next or the previous match, and wraps around.
+ * @param {App} app
+ * @param {1 | -1} by
+ */
+function goMatch(app, by) {
+  if (app.query.trim()) app.walk(matches(app), by, true);
+}
+
+/** @param {App} app */
+function drawEvents(app) {
+  const isSearch = !!app.query.trim();
+  const { selected } = app;
+  const all = isSearch ? matches(app) : app.recording.moments.filter((m) => m === selected || app.isListed(m));
+  const after = partition(all, (/** @type {Moment} */ m) => m.i > app.moment);
+  const around = isSearch ? AROUND.matches : AROUND.events;
+  const [first, end] = [Math.max(0, after - around), Math.min(all.length, after + around)];
+  const list = make("ul", "list", ...all.slice(first, end).map((moment) => momentRow(app, moment)));
+  /** @type {(count: number, text: string, next: Moment) => HTMLElement[]} */
+  const more = (count, text, next) => (count ? [make("p", "hint", link(`${number(count)} ${text}`, () => app.stop(next)))] : []);
+
+  const tab = $("events");
+  tab.replaceChildren(...more(first, "earlier", all[first - 1]), list, ...more(all.length - end, "later", all[end]));
+  if (isSearch) tab.prepend(make("p", "hint found", countMatches(app, all)));
+  const nearest = list.children[Math.max(0, after - 1 - first)];
+  if (nearest) tab.scrollTop = nearest.offsetTop + (nearest.offsetHeight - tab.clientHeight) / 2;
+}
+
+/**
+ * @param {App} app
+ * @param {Moment[]} listed
+ */
+function countMatches(app, listed) {
+  if (!listed.length) return "Nothing found.";
+  const position = listed.indexOf(app.selected) + 1;
+  const hidden = search(app).length - listed.length;
+  const count = `${position ? `${number(position)} of ` : ""}${number(listed.length)} found`;
+  return `${count}${hidden ? `, and ${number(hidden)} among heartbeats (h)` : ""}. Enter goes to the next.`;
+}
+
+/**
+ * Returns a row for any list of moments.
+ * @param {App} app
+ * @param {Moment} moment
+ * @param {string} [who] What precedes the text.
+ */
+function momentRow(app, moment, who = moment.who) {
+  const parts = [make("time", "", seconds(moment.at)), " ", make("span", "who", who), " ", make("span", "", moment.text)];
+  const row = make("li", moment.isWrong ? "wrong" : "", ...parts);
+  if (moment === app.selected) {
+    row.classList.add("here");
+    row.setAttribute("aria-current", "true");
+  }
   row.addEventListener("click", () => app.stop(moment));
   return row;
+}
+
+/**
+ * Scrolls a panel as little as possible to show an element. Unlike `scrollIntoView`, it never scrolls the page.
+ * @param {HTMLElement} panel
+ * @param {Element | null} element
+ */
+function showRow(panel, element) {
+  if (!element) return;
+  const [outer, inner] = [panel.getBoundingClientRect(), element.getBoundingClientRect()];
+  const below = Math.max(0, inner.bottom + 4 - (outer.top + panel.clientHeight));
+  panel.scrollTop += Math.min(below, inner.top - outer.top - 4);
 }

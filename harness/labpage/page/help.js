@@ -1,15 +1,23 @@
+// @ts-check
+// The dialog that lists the keys and explains the signs.
+
+/* global $, make */
+/* exported toggleHelp */
+
 const HELP = [
-  ["v", "go to the verdict"], ["w", "why: the steps that led to it; the rest is dimmed"],
+  ["v", "go to the verdict"], ["w", "why: the steps that led to it"],
   ["j, k", "next, previous step of why"], ["n, p", "next, previous event"],
   ["], [", "next, previous event of the selected server"], ["f, F", "next, previous fault or crash"],
-  ["1 … 9", "select S0 … S8"],
-  ["l", "where the run was lost: the next jump in the chance of this failure"],
-  ["/", "search; Enter goes to the next match"], ["d", "first difference, when two runs are compared"],
-  ["+, -, 0", "zoom in, out, all"], ["←, →", "move"],
-  ["z", "fold or unfold idle periods"],
-  ["space", "play"], ["r", "the ring"], ["Esc", "clear the selection and the search"], ["?", "this list"],
+  ["1 … 9", "select S0 … S8"], ["l", "the next jump in the chance of this failure"],
+  ["/", "search"], ["Enter, Shift+Enter", "next, previous match"],
+  ["+, -, 0", "zoom in, out, all"], ["Ctrl+wheel", "zoom at the pointer"],
+  ["←, →, drag, Shift+wheel", "move in time"], ["wheel", "scroll the lanes"],
+  ["click", "select a message, an event or a step"], ["z", "fold or unfold idle periods"],
+  ["a", "show all rows, or fold unrelated ones"], ["m", "show more or less of the report"],
+  ["space", "play"], ["r", "the ring"],
+  ["d", "first difference, when two runs are compared"], ["Esc", "clear the selection and the search"], ["?", "this list"],
 ];
-const RAFT_HELP = [["x, X", "next, previous violation"], ["h", "show heartbeats as arrows"]];
+const RAFT_HELP = [["x, X", "next, previous violation"], ["h", "show heartbeats as arrows and events"]];
 const GROUP_HELP = [["g, G", "unfold the next, previous group"], ["u", "fold or unfold the selected group"]];
 
 const LEGEND = "Lanes: colour and number are the term, and later terms are darker; a thick band is a leader, a hatched one a candidate, a thin one a follower. "
@@ -19,11 +27,12 @@ const PLAIN_LEGEND = "Lanes: a grey band is a server that is up. ✝ crash, ↑ 
   + "Blue messages are between servers, green ones are of clients. ";
 const TRACK_LEGEND = " Coloured rows are added by the lab; point at a bar or a mark to read it.";
 const COMMON_LEGEND = "Arrows: solid requests, dashed replies; ✕ lost, ⊘ no path, … held back, ○ discarded because the caller had given up, ×2 a second copy. "
-  + "Grey parts are folded idle periods. "
+  + "Grey parts are folded idle periods. A ring marks the selected event, and an outlined badge the selected step. "
   + "Chance of this failure: how many runs fail in the same way if they equal this one up to that time and then continue at random.";
 
+/** @param {App} app */
 function toggleHelp(app) {
-  const dialog = $("keys");
+  const dialog = /** @type {HTMLDialogElement} */ ($("keys"));
   if (dialog.open) return dialog.close();
   const list = make("dl");
   const { isRaft, hasGroups, tracks } = app.recording;

@@ -3,10 +3,11 @@
 function actions(app) {
   const { view } = app;
   const redraw = () => app.show();
+  const listed = () => app.recording.moments.filter((m) => app.isListed(m));
+  const own = () => listed().filter((m) => m.server === app.server);
   return {
-    v: () => app.goVerdict(), w: () => app.toggleWhy(), j: () => app.goStep(app.step + 1), k: () => app.goStep(app.step - 1),
-    n: () => app.walk(app.recording.moments, 1), p: () => app.walk(app.recording.moments, -1),
-    "]": () => app.walk(app.recording.momentsOf(app.server), 1), "[": () => app.walk(app.recording.momentsOf(app.server), -1),
+    v: () => app.goVerdict(), w: () => app.toggleWhy(), j: () => app.walkSteps(1), k: () => app.walkSteps(-1),
+    n: () => app.walk(listed(), 1), p: () => app.walk(listed(), -1), "]": () => app.walk(own(), 1), "[": () => app.walk(own(), -1),
     f: () => app.walk(app.recording.faults, 1), F: () => app.walk(app.recording.faults, -1),
     x: () => app.walkFindings(1), X: () => app.walkFindings(-1), d: () => app.goDifference(), l: () => app.goJump(app.jump + 1),
     "+": () => (view.zoom(1.7, app.zoomAt()), redraw()), "=": () => (view.zoom(1.7, app.zoomAt()), redraw()),
@@ -15,7 +16,8 @@ function actions(app) {
     h: () => app.toggle("beats"), z: () => app.toggleFolds(), " ": () => app.togglePlay(), r: () => app.openTab("ring"),
     g: () => app.walkGroups(1), G: () => app.walkGroups(-1), u: () => app.toggleGroup(app.group),
     "/": () => $("search").focus(), "?": () => toggleHelp(app),
-    Escape: () => { app.call = null; app.why = false; app.query = ""; $("search").value = ""; redraw(); },
+    a: () => app.toggle("allRows"), m: () => app.toggle("wholeReport"),
+    Escape: () => { app.why = false; app.query = ""; app.goTime(app.t, 0); },
   };
 }
 
@@ -29,7 +31,10 @@ function listen(app) {
     }
     const typing = /^(INPUT|SELECT)$/.test(event.target.tagName);
     if (typing) {
-      if (event.key === "Escape") event.target.blur();
+      if (event.key !== "Escape") return;
+      if (event.target === $("search")) app.query = event.target.value = "";
+      event.target.blur();
+      app.show();
       return;
     }
     // Space and Enter press the button that has the focus, as usual.
@@ -39,6 +44,14 @@ function listen(app) {
     else return;
     event.preventDefault();
   });
+  // A control that kept the focus after a click would get the keys that are meant for the page, such as Space.
+  addEventListener("click", (event) => event.detail && event.target.closest("button, summary, a")?.blur());
+  for (const select of document.querySelectorAll("select")) {
+    let byPointer = false;
+    select.addEventListener("pointerdown", () => (byPointer = true));
+    select.addEventListener("blur", () => (byPointer = false));
+    select.addEventListener("change", () => byPointer && select.blur());
+  }
   document.querySelectorAll("[data-key]").forEach((button) => button.addEventListener("click", () => act[button.dataset.key]()));
   document.querySelectorAll("[data-tab]").forEach((button) => button.addEventListener("click", () => app.openTab(button.dataset.tab)));
   $("theme").addEventListener("click", () => {
@@ -55,7 +68,7 @@ function listen(app) {
     app.show();
   });
   $("search").addEventListener("keydown", (event) => {
-    if (event.key === "Enter") app.walk(app.recording.moments.filter((m) => matches(m, app.query.toLowerCase())), event.shiftKey ? -1 : 1);
+    if (event.key === "Enter") goMatch(app, event.shiftKey ? -1 : 1);
   });
   $("key").addEventListener("change", (event) => {
     app.lanes.key = event.target.value === "" ? null : event.target.value.slice(1);
@@ -63,6 +76,7 @@ function listen(app) {
   });
   listenToMouse(app);
   $("report").addEventListener("toggle", () => app.show(), true);
-  addEventListener("resize", () => app.show());
+  addEventListener("resize", () => app.reveal());
+  $("stage").addEventListener("scroll", () => writeFragment(app));
   addEventListener("hashchange", () => readFragment(app));
 }

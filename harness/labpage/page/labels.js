@@ -1,7 +1,7 @@
 // --- text on the lanes, placed so that nothing overlaps ----------------------------------------------
 
 /// If two labels would overlap, the one with the higher rank is drawn; if the ranks are equal, the one added first.
-const RANK = { detail: 0, usual: 1, event: 2, failure: 3, selected: 4 };
+const RANK = { detail: 0, usual: 1, event: 2, failure: 3, badge: 4, selected: 5 };
 
 /// Collects the labels of one frame, and draws those that fit on top of everything else.
 class Labels {
@@ -10,7 +10,7 @@ class Labels {
   }
 
   /// Adds a label. If `text` is wider than `max`, `short` is used instead; without `short`, its end is cut off.
-  /// `back` is the colour of a box behind the text. A `pinned` label does not move to make room.
+  /// `back` is the colour of a box behind the text, and `edge` that of its outline. A `pinned` label does not move to make room.
   add(text, x, y, options) {
     const defaults = { size: 11, colour: colours.text, align: "left", max: Infinity, rank: RANK.usual };
     this.waiting.push({ text, x, y, alpha: this.c.globalAlpha, ...defaults, ...options });
@@ -47,6 +47,12 @@ class Labels {
       c.fillStyle = back;
       c.beginPath();
       c.roundRect(box.left, top - 1.5, width + 2 * pad, size + 2, 4);
+      if (label.edge) {
+        c.strokeStyle = label.edge;
+        c.lineWidth = 5;
+        c.stroke();
+        c.lineWidth = 1;
+      }
       c.fill();
     }
     c.fillStyle = label.colour;

@@ -6,15 +6,23 @@ const BAND = { leader: 20, candidate: 14, follower: 6 };
 
 class Lanes {
   constructor(app, recording, canvas) {
-    Object.assign(this, { app, recording, canvas, view: app.view });
+    this.app = app;
+    this.recording = recording;
+    this.canvas = canvas;
+    this.view = app.view;
     this.key = null;
     const names = recording.hasGroups ? recording.groups.map((group) => group.name) : [];
     this.palette = new LabelScale(names, recording.tracks.flatMap(({ spans }) => spans.map((span) => span.label)));
   }
 
+  /// Returns the selected moment, if it is one of this run.
+  get selected() {
+    return this === this.app.lanes ? this.app.selected : null;
+  }
+
   arrange(room) {
     this.view.width = this.canvas.clientWidth - 12;
-    this.rows = layOut(this.recording, this.key, this.app.unfolded, room);
+    this.rows = layOut(this, room);
     this.bottom = this.rows.at(-1).y;
     this.height = Math.ceil(this.bottom + this.rows.at(-1).h);
     const groupRow = (peer) => this.rows.find((row) => row.group?.members.includes(peer));
@@ -38,17 +46,18 @@ class Lanes {
     c.fillRect(0, 0, width, this.height);
     c.textBaseline = "middle";
     this.c = c;
-    this.steps = this === app.lanes && app.why && app.story.steps.length ? app.story.steps : null;
+    this.steps = this === app.lanes && app.why && app.story.steps.length ? this.recording.steps : null;
     this.labels = new Labels(c, width);
     this.messages = visibleMessages(this);
     this.isOverview = areTooMany(this.messages, view);
     this.drawBackground();
     for (const row of this.rows) this["draw_" + row.kind](row);
     drawMessages(this);
-    drawBadges(this);
-    this.drawNames();
     this.drawCursor();
+    this.badges = drawBadges(this);
+    this.drawNames();
     this.labels.draw();
+    drawHalo(this);
   }
 
   get dim() {
@@ -82,6 +91,10 @@ class Lanes {
 
   draw_risk(row) {
     drawRisk(this, row);
+  }
+
+  draw_more(row) {
+    this.text(row.note, LEFT + 4, row.y + row.h / 2, { size: 10, colour: colours.dim, max: this.view.width - LEFT - 8, pinned: true });
   }
 
   draw_axis(row) {
@@ -123,11 +136,11 @@ class Lanes {
 
   draw_rules(row) {
     const { c, view } = this;
-    const { findings } = this.app.storyOf(this.recording);
+    const { findings, is_checked } = this.recording.story;
     const y = row.y + row.h / 2;
     const first = findings.length ? view.x(findings[0].at) : view.x(this.recording.end);
     c.lineWidth = 3;
-    c.strokeStyle = colours.good;
+    c.strokeStyle = is_checked ? colours.good : colours.line;
     this.line(LEFT, y, clamp(first, LEFT, view.width), y);
     if (findings.length) {
       c.strokeStyle = colours.bad;
@@ -158,7 +171,7 @@ class Lanes {
       const x = view.x(fault.at), next = faults[i + 1] ? view.x(faults[i + 1].at) : view.width;
       if (faults[i + 1] && Math.floor(next) === Math.floor(x)) return;
       c.fillRect(x - 0.5, row.y + 3, 1.5, row.h - 6);
-      const sentences = together.splice(0).slice(0, 12).map((each) => this.recording.sentence(each));
+      const sentences = together.splice(0).slice(0, 12).map((each) => each.sentence);
       if (next - x > 30) this.text(sentences.join("; "), x + 4, row.y + row.h / 2, { colour: colours.warn, max: next - x - 7 });
     });
     c.globalAlpha = 1;
@@ -267,7 +280,7 @@ class Lanes {
 
   drawLives(server, y) {
     // A crash is a little left of its time and a restart right of it, because one often follows the other immediately.
-    const lives = this.onScreen(this.recording.states.tracks[server].life).filter((life) => !life.up || life.at >= 1000);
+    const lives = this.onScreen(this.recording.states.tracks[server].life.slice(1));
     for (const { at, up } of lives.length < 60 ? lives : []) {
       const style = { align: up ? "left" : "right", size: 14, bold: true, colour: up ? colours.good : colours.bad, rank: RANK.event };
       this.text(up ? "↑" : "✝", this.view.x(at) + (up ? 1.5 : -1.5), y, style);
@@ -372,7 +385,7 @@ class Lanes {
       if (row.kind === "server") this.drawServerName(row);
       else if (row.kind === "group") this.drawGroupName(row);
       else if (row.track?.server !== undefined) this.name(row.name, 20, row.y + row.h / 2, { size: 10 });
-      else if (row.h >= 11) {
+      else {
         row.name.split("\n").forEach((line, n, { length }) => this.name(line, 8, row.y + row.h / 2 + 13 * (n - (length - 1) / 2)));
       }
     }

@@ -11,12 +11,16 @@ function waitingTasks(run) {
 }
 
 function drawLocks({ recording }) {
-  const table = make("table", "facts", make("tr", "", ...["task", "holds", "waits for", "at"].map((name) => make("th", "", name))));
-  for (const { server, task, count, holds, what, at } of waitingTasks(recording.run)) {
-    const cells = [`${recording.name(server)} ${task}${count > 1 ? ` ×${count}` : ""}`, holds.map((line) => `the lock taken at ${line}`).join(", "), what, at];
-    table.append(make("tr", holds.length ? "holder" : "", ...cells.map((text) => make("td", "", text))));
+  const tasks = waitingTasks(recording.run);
+  const list = make("ul", "list");
+  for (const { server, task, count, holds, wants, what, at } of tasks) {
+    const holders = tasks.filter((other) => other.server === server && other.holds.includes(wants)).map((other) => other.task);
+    const wanted = wants ? `the lock taken at ${wants}${holders.length ? `, held by ${holders.join(" or ")}` : ""}` : what;
+    const lines = [...holds.map((line) => `holds the lock taken at ${line}`), `waits at ${at} for ${wanted}`];
+    const name = make("span", "who", `${recording.name(server)} ${task}${count > 1 ? ` ×${count}` : ""}`);
+    list.append(make("li", holds.length ? "task holder" : "task", name, ...lines.map((line) => make("div", "", line))));
   }
-  $("locks").replaceChildren(table, make("p", "hint", "Tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."));
+  $("locks").replaceChildren(list, make("p", "hint", "Tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."));
 }
 
 /// Marks the periods in which a server held its lock, and the lines at which its tasks are deadlocked.

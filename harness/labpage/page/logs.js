@@ -9,7 +9,7 @@ function sizeLogs({ states }) {
   const longer = (most, { by }) => (by?.log ? Math.max(most, by.log[0] + by.log[1].length) : most);
   const longest = known.reduce((most, track) => track.memory.reduce(longer, most), 4);
   $("logs").hidden = !known.length;
-  $("logs").style.flexBasis = `min(36%, ${GRID.rest + GRID.cell * longest}px)`;
+  $("logs").style.flexBasis = `min(48%, ${GRID.rest + GRID.cell * longest}px)`;
 }
 
 /// Returns how many indexes fit side by side, if none is larger than `top`.
@@ -22,7 +22,7 @@ function drawLogs(app) {
   const event = app.cursorEvent(recording);
   const section = $("logs");
   if (section.hidden) return;
-  const scroll = section.scrollLeft, hadFocus = section.querySelector("button:focus");
+  const { scrollLeft, scrollTop } = section, hadFocus = section.querySelector("button:focus");
   section.replaceChildren();
   const known = app.group.members.filter((s) => recording.states.isKnown(s));
   if (!known.length) return;
@@ -53,7 +53,8 @@ function drawLogs(app) {
   section.append(table);
   if (columns.hidden) section.append(make("p", "hint", `… stands for i1 to i${columns.list[0] - 1}${columns.same ? ", which are the same on all servers" : ""}.`));
   section.append(make("p", "hint", "Number and colour: the entry's term. Bar below: committed. Dot: applied. Dashed: differs from another log. Thick red: differs where both have committed."));
-  section.scrollLeft = scroll;
+  section.scrollTo(scrollLeft, scrollTop);
+  showRow(section, section.querySelector("tr:has([aria-pressed=true])"));
   if (hadFocus) section.querySelector("[aria-pressed=true]")?.focus();
 }
 

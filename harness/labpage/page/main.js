@@ -3,7 +3,7 @@
 class App {
   constructor({ run: whole, story: told, other }) {
     const { run, story, groups } = joinGroups(whole, told);
-    this.recording = new Recording({ run, groups });
+    this.recording = new Recording({ run, story, groups });
     this.story = story;
     this.comparison = other ? new Comparison(other, told.comparison) : null;
     this.otherRecording = this.comparison?.other ?? null;
@@ -13,19 +13,21 @@ class App {
     this.lanes = new Lanes(this, this.recording, $("lanes"));
     this.all = [this.lanes];
     this.t = run.verdict?.at ?? 0;
-    this.moment = 0;
-    this.exact = null;
+    this.selected = null;
     const { groupOf } = this.recording, blamed = groupOf[story.subject.servers[0]];
     const wrong = story.findings.find(({ server }) => groupOf[server] && (!blamed || groupOf[server] === blamed)); // not a client
-    const { culprit, run: { calls, peers } } = this.recording;
-    const answers = calls.filter((call) => peers[call.from] === culprit?.client && call.reply?.arrived <= culprit.to);
-    const answering = answers.sort((a, b) => a.reply.arrived - b.reply.arrived).at(-1)?.to;
+    const answering = this.recording.steps.find((step) => step.isWrong && step.operation)?.place.server;
     const suspect = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1) ?? answering;
     this.server = suspect ?? groups.find((group) => group.isRaft)?.first ?? 0;
     this.unfolded = new Set(suspect === undefined || !this.recording.hasGroups ? [] : [this.group.name]);
-    this.call = null;
+    this.visited = this.unfolded.size ? this.group.name : null; // the group that is unfolded only while it is selected
     this.why = false;
-    this.step = -1;
+    this.allRows = false;
+    this.wholeReport = innerHeight >= 800 || !!other;
+    // What the next frame scrolls the lanes to. A position comes first.
+    this.scrollTop = null;
+    this.scrollTo = "selection";
+    this.fragment = "";
     this.jump = -1;
     this.beats = false;
     this.query = "";
@@ -59,56 +61,91 @@ class App {
     return recording === this.recording ? this.story : this.comparison.story;
   }
 
+  /// Returns the index of the selected moment or, without one, of the last moment before the cursor.
+  get moment() {
+    return this.selected?.i ?? partition(this.recording.moments, (m) => m.at > this.t) - 1;
+  }
+
+  get step() {
+    return this.selected?.step ?? -1;
+  }
+
+  get call() {
+    return this.selected?.place.call ?? null;
+  }
+
+  /// Returns the step that the header blames: the cause of the failure, else the operation that failed, else a violation.
+  get blamed() {
+    const { blamed } = this.story;
+    const wrong = this.recording.steps.filter((step) => step.isWrong);
+    return wrong.find(({ at, text }) => at === blamed?.at && text === blamed.text) ?? wrong.find((step) => step.operation) ?? wrong[0];
+  }
+
   /// Returns the number of the last event that has happened at the cursor.
   cursorEvent(recording) {
-    if (recording === this.recording && this.exact !== null) return this.exact;
+    if (recording === this.recording && this.selected) return this.selected.cursor;
     return partition(recording.run.events, (event) => event.at > this.t) - 1;
+  }
+
+  /// Returns whether the list of events has a moment.
+  isListed(moment) {
+    return !moment.isSummary && (this.beats || !moment.isRoutine);
   }
 
   // --- moving the cursor ---
 
-  goTime(t, reveal = true) {
-    this.t = Math.max(0, Math.min(t, this.view.axis.end));
-    this.exact = null;
-    this.moment = Math.max(0, partition(this.recording.moments, (m) => m.at > this.t) - 1);
-    if (reveal) this.view.reveal(this.t);
+  /// Moves the cursor to a time, and selects nothing. See `View.reveal` for `margin`.
+  goTime(t, margin) {
+    this.t = Math.round(clamp(t, 0, this.view.axis.end));
+    this.selected = null;
+    this.view.reveal(this.t, margin);
     this.show();
   }
 
-  stop(moment, reveal = true) {
+  /// Selects a moment, and brings it into view.
+  stop(moment, margin) {
     this.t = moment.at;
-    this.exact = moment.event ?? null;
-    this.moment = moment.i;
-    this.call = moment.call ?? null;
-    if (moment.server !== undefined && moment.server < this.recording.servers) this.server = moment.server;
-    if (reveal) this.view.reveal(this.t);
-    this.show();
+    this.selected = moment;
+    this.server = moment.place.server ?? this.server;
+    if (moment.kind === "step") {
+      this.why = true;
+      frameStep(this.view, this.recording.steps, moment);
+    }
+    if (moment.place.server !== undefined && this.recording.hasGroups && !this.unfolded.has(this.group.name)) {
+      this.unfolded.delete(this.visited);
+      this.unfolded.add(this.visited = this.group.name);
+    }
+    this.view.reveal(this.t, margin);
+    this.reveal();
   }
 
-  walk(list, by) {
-    if (!list?.length) return;
-    const i = partition(list, (m) => m.i >= this.moment);
-    const on = list[i]?.i === this.moment;
-    const next = by > 0 ? list[on ? i + 1 : i] : list[i - 1];
-    if (next) this.stop(next);
+  /// Selects the next or the previous of some moments.
+  walk(list, by, wraps = false) {
+    const { moment, selected } = this;
+    const next = by > 0 ? list.find((m) => m.i > moment) : list.findLast((m) => m.i <= moment && m !== selected);
+    const target = next ?? (wraps ? list.at(by > 0 ? 0 : -1) : undefined);
+    if (target) this.stop(target);
   }
 
   walkFindings(by) {
-    const { findings } = this.story;
-    const list = by > 0 ? findings : [...findings].reverse();
-    const next = list.find((f) => (by > 0 ? f.at > this.t : f.at < this.t)) ?? list[0];
-    if (next) this.goEvent(next.event, next.at, next.server);
+    this.walk(this.recording.violations, by, true);
+    if (this.selected?.finding) this.near(this.t);
   }
 
+  walkSteps(by) {
+    if (!this.why) this.openTab("steps");
+    if (this.step < 0) this.walk(this.recording.steps, by);
+    else this.goStep(this.step + by);
+  }
+
+  /// Selects the violation at an event or, if there is none, the event itself.
   goEvent(event, at, server) {
-    this.t = at;
-    const moment = this.recording.moments.find((m) => m.event === event);
-    this.exact = event;
-    this.moment = moment ? moment.i : Math.max(0, partition(this.recording.moments, (m) => m.at > at) - 1);
-    if (server < this.recording.servers) this.server = server; // and not a client
-    this.call = null;
+    const { violations, moments } = this.recording;
+    const moment = violations.find((m) => m.at === at && m.cursor === event && m.server === server) ?? moments.find((m) => m.event === event);
+    if (moment) this.stop(moment);
+    else this.goTime(at);
+    if (server < this.recording.servers) this.choose(server); // and not a client
     this.near(at);
-    this.show();
   }
 
   /// Shows a time at a scale at which single messages can be told apart.
@@ -143,23 +180,22 @@ class App {
     this.jump = n % jumps.length;
     const { from, to } = jumps[this.jump], context = Math.max(to - from, 2e3);
     this.view.frame(from - context, to + context);
-    this.call = null;
-    this.goTime(to);
+    this.stop(this.recording.moments.find((m) => m.kind === "jump" && m.at === to));
     this.openTab("events");
   }
 
   goVerdict() {
-    const { verdict } = this.recording.run;
+    const { run: { verdict }, culprit, moments, violations } = this.recording;
     // A history is checked at the end of the run, which can be long after the operation that does not fit.
-    const at = this.recording.culprit?.to ?? verdict?.at ?? this.story.findings[0]?.at;
-    if (at === undefined) return;
-    this.call = null;
+    const moment = moments.find((m) => m.kind === "returns" && m.operation === culprit) ?? moments.find((m) => m.kind === "verdict") ?? violations[0];
+    if (!moment) return;
+    const { at } = moment;
     // If something did not happen, show the whole time in which the test waited for it.
     const failed = this.recording.run.checks.find((check) => !check.ok);
     if (verdict?.kind === "liveness" && failed) this.view.frame(failed.from, at);
     else if (this.recording.culprit) this.frameCulprit(this.recording.culprit);
     else this.near(at);
-    this.goTime(at);
+    this.stop(moment);
   }
 
   /// Shows the span that the report quotes, and the cursor.
@@ -176,36 +212,23 @@ class App {
   }
 
   toggleWhy() {
+    const { steps } = this.recording;
     this.why = !this.why;
-    if (this.why) {
-      this.openTab("steps");
-      const { steps } = this.story;
-      if (steps.length) {
-        this.view.frame(steps[0].at, steps.at(-1).at);
-        const wrong = steps.findIndex((step) => step.wrong);
-        return this.goStep(wrong < 0 ? steps.length - 1 : wrong);
-      }
-    }
-    this.show();
+    if (!this.why) return this.show();
+    this.openTab("steps");
+    if (!steps.length) return;
+    this.view.frame(steps[0].at, steps.at(-1).at);
+    this.stop(this.blamed ?? steps.at(-1));
   }
 
   goStep(n) {
-    const step = this.story.steps[n];
-    if (!step) return;
-    this.step = n;
-    this.t = step.at;
-    this.exact = step.event;
-    this.call = step.call;
-    if (step.server < this.recording.servers) this.server = step.server;
-    this.moment = Math.max(0, partition(this.recording.moments, (m) => m.at > step.at) - 1);
-    this.view.reveal(step.at);
-    this.show();
+    if (this.recording.steps[n]) this.stop(this.recording.steps[n]);
   }
 
   choose(server) {
     this.server = server;
     if (this.recording.hasGroups) this.unfolded.add(this.group.name);
-    this.show();
+    this.reveal("server");
   }
 
   toggleGroup(group) {
@@ -224,7 +247,8 @@ class App {
 
   toggle(name) {
     this[name] = !this[name];
-    this.show();
+    if (name === "beats") this.show();
+    else this.reveal();
   }
 
   toggleFolds() {
@@ -235,6 +259,7 @@ class App {
   }
 
   openTab(name) {
+    if (![...document.querySelectorAll("[data-tab]")].some((button) => button.dataset.tab === name && !button.hidden)) return;
     this.tab = name;
     document.querySelectorAll("[data-tab]").forEach((b) => b.setAttribute("aria-selected", String(b.dataset.tab === name)));
     for (const tab of document.querySelectorAll(".tab")) tab.hidden = tab.id !== name;
@@ -276,25 +301,55 @@ class App {
     });
   }
 
-  /// Returns the height that is left for the lanes of each run, if the panels get what they need.
+  /// Draws, and scrolls the lanes to the "selection" or to the selected "server".
+  reveal(what = "selection") {
+    this.scrollTo = what;
+    this.show();
+  }
+
+  /// Returns the height that is left for the lanes of each run.
   get room() {
-    const panels = $("logs").hidden ? 210 : Math.max(245, 70 + 20 * Math.max(...this.recording.groups.map((group) => group.members.length)));
     const caption = $("stage").querySelector(".hint")?.offsetHeight ?? 0;
-    return (innerHeight - $("stage").offsetTop - caption - $("now").offsetHeight - panels) / this.all.length;
+    return Math.floor(($("stage").clientHeight - 2 * caption) / this.all.length);
+  }
+
+  /// Returns the text of the status line.
+  get status() {
+    if (this.selected) return `${seconds(this.t)}   ${this.selected.sentence}`;
+    const { moment } = this;
+    const last = this.recording.moments.findLast((m) => m.i <= moment && this.isListed(m));
+    return `${seconds(this.t)}   ${last ? `after: ${last.sentence}` : ""}`;
+  }
+
+  drawLanes() {
+    const { room, scrollTop, scrollTo } = this;
+    for (const lanes of this.all) lanes.draw(room);
+    if (scrollTop !== null) $("stage").scrollTop = scrollTop;
+    else if (scrollTo) revealRows(this.lanes, scrollTo === "selection" ? this.selected : null);
+    this.scrollTop = this.scrollTo = null;
+    // A copy of the axis stays in place when the lanes scroll.
+    const ruler = $("ruler"), { canvas, rows } = this.lanes;
+    ruler.width = canvas.width;
+    ruler.height = Math.round(rows[0].h * (devicePixelRatio || 1));
+    ruler.getContext("2d").drawImage(canvas, 0, 0);
   }
 
   draw() {
-    const { room } = this;
-    for (const lanes of this.all) lanes.draw(room);
+    $("report").parentElement.classList.toggle("brief", !this.wholeReport);
+    $("more").setAttribute("aria-pressed", String(this.wholeReport));
+    if ($("search").value !== this.query) $("search").value = this.query;
+    $("key").value = this.lanes.key === null ? "" : "=" + this.lanes.key;
+    this.drawLanes();
     drawMap(this);
-    const moment = this.recording.moments[this.moment];
-    $("now").textContent = `${seconds(this.t)}   ${moment ? (moment.at === this.t ? "" : "after: ") + this.recording.sentence(moment) : ""}`;
+    $("now").textContent = this.status;
+    $("now").classList.toggle("wrong", !!this.selected?.isWrong);
     $("why").setAttribute("aria-pressed", String(this.why));
     $("beats").setAttribute("aria-pressed", String(this.beats));
     $("folds").setAttribute("aria-pressed", String(this.view.axis.folded));
     $("play").setAttribute("aria-pressed", String(!!this.playing));
     drawLogs(this);
     drawState(this);
+    drawMessage(this);
     ({ events: drawEvents, steps: drawSteps, rules: drawRules, locks: drawLocks, ring: drawRing })[this.tab](this);
     writeFragment(this);
     document.documentElement.dataset.ready = "yes";
@@ -307,15 +362,11 @@ async function start() {
   $("data").remove(); // frees its memory
   window.app = app; // for tests and the browser's console
   tellVerdict(app);
-  const keys = [...new Set(app.recording.run.operations.map((op) => op.key))];
+  const { keys, culprit } = app.recording;
   if (keys.length) {
     $("keychoice").hidden = false;
     $("key").append(new Option("all", ""), ...keys.map((key) => new Option(key, "=" + key)));
-    const { culprit } = app.recording;
-    if (culprit && keys.length > 1) {
-      $("key").value = "=" + culprit.key;
-      app.lanes.key = culprit.key;
-    }
+    if (culprit && keys.length > 1) app.lanes.key = culprit.key;
   }
   listen(app);
   sizeLogs(app.recording);
@@ -324,8 +375,10 @@ async function start() {
   if (!readFragment(app)) {
     const { mistake } = app.story;
     if (app.comparison) app.goDifference();
-    else if (mistake) app.goEvent(mistake.event, mistake.at, mistake.server);
-    else if (app.recording.run.verdict) app.goVerdict();
+    else if (mistake) {
+      app.stop(app.recording.violations.find(({ finding }) => finding === mistake));
+      app.near(mistake.at);
+    } else if (app.recording.run.verdict) app.goVerdict();
     else app.goFirstElection();
     if (!app.comparison) app.frameQuoted();
   }

@@ -1,6 +1,12 @@
-/// Draws the overview of the whole run: terms, faults, findings, and the part that is on screen.
+// @ts-check
+// The overview of the whole run: terms, faults, violations, and the part that is on screen.
+
+/* global $, colours */
+/* exported drawMap */
+
+/** @param {App} app */
 function drawMap(app) {
-  const canvas = $("map");
+  const canvas = /** @type {HTMLCanvasElement} */ ($("map"));
   const ratio = devicePixelRatio || 1;
   const [width, height] = [canvas.clientWidth, 30];
   canvas.width = width * ratio;
@@ -8,17 +14,17 @@ function drawMap(app) {
   const c = canvas.getContext("2d");
   c.setTransform(ratio, 0, 0, ratio, 0, 0);
   const { recording, view } = app;
-  const x = (t) => (view.axis.toU(t) / view.axis.length) * width;
+  const x = (/** @type {number} */ t) => (view.axis.toU(t) / view.axis.length) * width;
   const each = 22 / recording.servers;
-  recording.states.bands.forEach((bands, s) => {
-    for (const band of bands) {
+  for (let s = 0; s < recording.servers; s++) {
+    for (const band of recording.states.bands[s]) {
       const a = Math.round(x(band.from)), b = Math.round(x(band.to));
       if (a === b) continue;
       c.globalAlpha = band.role === "leader" ? 1 : 0.3;
       c.fillStyle = recording.terms.colour(band.term);
       c.fillRect(a, 4 + s * each, b - a, Math.max(1, each - 1));
     }
-  });
+  }
   c.globalAlpha = 1;
   c.fillStyle = colours.warn;
   for (const at of new Set(recording.faults.map((fault) => Math.round(x(fault.at))))) c.fillRect(at, 26, 1, 4);

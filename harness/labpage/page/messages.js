@@ -28,9 +28,6 @@ function drawMessages(lanes) {
     if (!lanes.recording.isRaft && lanes.messages.length <= 60) lanes.messages.forEach((m) => labelMessage(lanes, m));
     c.globalAlpha = 1;
   }
-  if (app.call !== null) {
-    for (const m of lanes.recording.messages) if (m.call === app.call && lanes.recording === app.recording) arrow(lanes, m, { bold: true });
-  }
 }
 
 /// Writes a request's method and contents, or a reply's contents, beside the middle of its arrow.
@@ -89,13 +86,13 @@ function drawDensity(lanes) {
   c.globalAlpha = 1;
 }
 
-function arrow(lanes, m, { bold = false } = {}) {
+function arrow(lanes, m, { bold = false, width = 1.1 } = {}) {
   const { c, view } = lanes;
   const x1 = view.x(m.sent), y1 = lanes.middle[m.from], y2 = lanes.middle[m.to];
   if (y1 === undefined || y2 === undefined) return; // a client that is not shown
   c.save();
   c.strokeStyle = c.fillStyle = colours[m.kind];
-  c.lineWidth = bold ? 2.6 : 1.1;
+  c.lineWidth = width;
   if (bold) c.globalAlpha = 1;
   c.setLineDash(m.reply ? [4, 3] : []);
   const end = (arrived) => {
@@ -112,7 +109,7 @@ function arrow(lanes, m, { bold = false } = {}) {
     const x2 = x1 + Math.max(4, Math.min(14, (view.x(m.sent + 800) - x1))), y = y1 + (y2 - y1) * (m.fate === "no_path" ? 0.22 : 0.45);
     lanes.line(x1, y1, x2, y);
     c.setLineDash([]);
-    lanes.text(sign, x2, y, { align: "center", size: bold ? 14 : 11, bold: true, colour: m.fate === "usual" ? colours.dim : colours.bad });
+    lanes.text(sign, x2, y, { align: "center", size: bold ? 14 : 11, bold: true, colour: m.fate === "usual" ? colours.dim : colours.bad, rank: bold ? RANK.failure : RANK.usual });
   }
   c.setLineDash([1, 3]);
   m.copies.forEach((arrived) => {

@@ -1,4 +1,4 @@
-// --- text: the server at the cursor, the chosen message, events, rules ---------------------------------
+// --- text: the server at the cursor, and the selected message ------------------------------------------
 
 function drawState(app) {
   const { recording, server } = app;
@@ -34,7 +34,6 @@ function drawState(app) {
   const saved = saves[partition(saves, (s) => s.event > event) - 1];
   if (saved) section.append(make("p", "hint", `Last saved ${number(saved.bytes)} bytes at ${seconds(saved.at)}.`));
   section.append(make("p", "hint", heard(recording, server, app.t)));
-  if (app.call !== null) section.append(messageOf(recording, app.call));
 }
 
 function factsOf(now, before, disk, isDerived = false) {
@@ -83,21 +82,19 @@ function lastHeard(recording, server, t) {
   return null;
 }
 
-function messageOf(recording, n) {
-  const call = recording.run.calls[n];
-  const box = make("div", "message");
-  box.append(make("h2", "", `${recording.method(call)} `, make("small", "", `${recording.name(call.from)} to ${recording.name(call.to)}`)));
+function drawMessage({ recording, call: n }) {
+  const box = $("message"), call = recording.run.calls[n];
+  box.hidden = !call;
+  if (!call || box.dataset.call === String(n)) return; // keeps its scroll position
+  box.dataset.call = n;
+  box.replaceChildren(make("h2", "", `${recording.method(call)} `, make("small", "", `${recording.name(call.from)} to ${recording.name(call.to)}`)));
   const leg = (name, part) => {
-    if (!part) return box.append(make("p", "hint", `${name}: none`));
-    const fate = { lost: "lost by the network", no_path: "found no path", late: "held back", discarded: "discarded, because the caller had given up" }[part.fate];
-    const arrived = part.arrived !== undefined ? `arrived ${seconds(part.arrived)}, after ${span(part.arrived - part.sent)}` : "did not arrive";
-    box.append(make("div", "", `${name}: sent ${seconds(part.sent)}, ${arrived}${fate ? "; " + fate : ""}, ${number(part.bytes)} bytes`));
-    box.append(make("pre", "mono", pretty(recording.content(part))));
+    box.append(make("div", part?.fate ? "unusual" : "", make("b", "", `${name}: `), part ? describeLeg(part) : "none"));
+    if (part) box.append(make("pre", "mono", pretty(recording.content(part))));
   };
   leg("request", call.request);
-  (call.copies ?? []).forEach((at) => box.append(make("div", "hint", `a copy of the request arrived ${seconds(at)}`)));
+  if (call.copies?.length) box.append(make("div", "unusual", `a copy of the request arrived ${call.copies.map((at) => seconds(at)).join(", ")}`));
   leg("reply", call.reply);
-  return box;
 }
 
 function pretty(text) {

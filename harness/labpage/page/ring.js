@@ -6,6 +6,7 @@ const SILENCE = 400e3;
 function drawRing(app) {
   const canvas = $("circle");
   const { recording } = app;
+  $("arcs").hidden = !app.group.isRaft;
   const ratio = devicePixelRatio || 1;
   const [width, height] = [canvas.clientWidth, canvas.clientHeight];
   if (!width || !height) return;
@@ -16,7 +17,7 @@ function drawRing(app) {
   c.clearRect(0, 0, width, height);
   c.textBaseline = "middle";
   c.textAlign = "center";
-  const radius = Math.min(width * 0.42, height * 0.5) - 44;
+  const radius = Math.min(width * 0.42, height * 0.5) - 42;
   const shown = recording.isRaft || recording.hasGroups ? app.group.members : [...recording.run.peers.keys()];
   const place = (peer) => {
     const angle = (shown.indexOf(peer) / shown.length) * 2 * Math.PI - Math.PI / 2;
@@ -42,10 +43,6 @@ function drawRing(app) {
     m.reply ? c.stroke() : c.fill();
     if (m.sign) c.fillText(m.sign, x, y - 11);
   }
-  c.textAlign = "left";
-  c.font = "11px system-ui";
-  c.fillStyle = colours.dim;
-  if (app.group.isRaft) c.fillText("Arc: time since its last request (full at 0.4 s; election timers cannot be observed).", 6, height - 8);
 }
 
 function drawPlainNode(c, { recording }, peer, event, [x, y]) {

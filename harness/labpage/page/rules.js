@@ -1,31 +1,117 @@
+// @ts-check
+// The tab that lists Raft's rules: the broken ones, those that held, and those that this run says nothing about.
+
+/* global $, make, momentRow, showRow */
+/* exported drawRules */
+
+/** What a run can lack, with the reason that is shown. */
+const LACKS = {
+  view: "needs Raft::view",
+  messages: "the fields of the messages are not recognized",
+  leader: "no leader",
+  vote: "no votes",
+  terms: "only one term",
+  entry: "no entries",
+  commit: "nothing is committed",
+  apply: "nothing is applied",
+  disk: "no save could be read",
+  snapshot: "no snapshots",
+  slowness: "checked only if a Raft test is too slow",
+  clients: "no clients",
+  order: "no valid order of the operations is known",
+};
+
+/** @typedef {keyof typeof LACKS} Need */
+
+/** @type {[rule: string, text: string, needs: Need[]][]} */
 const RULES = [
-  ["election_safety", "at most one leader in a term (5.2)"], ["leader_append_only", "a leader only appends to its log (5.3)"],
-  ["log_matching", "logs with the same entry are equal up to it (5.3)"], ["leader_completeness", "a leader has all committed entries (5.4)"],
-  ["state_machine_safety", "all servers apply the same entry at an index (5.4.3)"], ["only_forward", "terms and commit indexes do not go back"],
-  ["one_vote", "one vote in a term (5.2)"], ["majority", "a leader has a majority of votes (5.2)"],
-  ["better_log", "votes go to logs that are at least as up-to-date (5.4.1)"], ["stored", "committed entries are on a majority (5.3)"],
-  ["own_term", "a leader counts replicas only of entries from its own term (5.4.2)"], ["persistence", "state is saved before a message depends on it (Figure 2)"],
-  ["in_order", "each index is applied once, in order (5.3)"], ["old_leader", "leaders of older terms are rejected (5.1)"],
-  ["newer_term", "a server that learns of a newer term enters it (5.1)"], ["consistency", "entries are appended after the one they follow (5.3)"],
-  ["followers", "matchIndex agrees with the follower's log (5.3)"],
-  ["compaction", "a snapshot replaces exactly what it includes (7)"], ["elections", "no election begins right after a heartbeat or a vote (5.2; checked if the run was too slow)"],
-  ["speech", "heartbeats are sent in time (checked if the run was too slow)"],
-  ["clients", "each operation is executed once, before it is answered (8)"],
+  ["election_safety", "at most one leader in a term (5.2)", ["view", "leader"]],
+  ["leader_append_only", "a leader only appends to its log (5.3)", ["view", "entry"]],
+  ["log_matching", "logs with the same entry are equal up to it (5.3)", ["view", "entry"]],
+  ["leader_completeness", "a leader has all committed entries (5.4)", ["view", "commit", "terms"]],
+  ["state_machine_safety", "all servers apply the same entry at an index (5.4.3)", ["apply"]],
+  ["only_forward", "terms and commit indexes do not go back", ["view"]],
+  ["one_vote", "one vote in a term (5.2)", ["view", "vote"]],
+  ["majority", "a leader has a majority of votes (5.2)", ["view", "leader"]],
+  ["better_log", "votes go to logs that are at least as up-to-date (5.4.1)", ["view", "vote", "entry"]],
+  ["stored", "committed entries are on a majority (5.3)", ["view", "commit"]],
+  ["own_term", "a leader counts replicas only of entries from its own term (5.4.2)", ["view", "commit"]],
+  ["persistence", "state is saved before a message depends on it (Figure 2)", ["view", "disk"]],
+  ["in_order", "each index is applied once, in order (5.3)", ["apply"]],
+  ["old_leader", "leaders of older terms are rejected (5.1)", ["view", "messages", "terms"]],
+  ["newer_term", "a server that learns of a newer term enters it (5.1)", ["view", "messages", "vote"]],
+  ["consistency", "entries are appended after the one they follow (5.3)", ["view", "messages", "entry"]],
+  ["followers", "matchIndex agrees with the follower's log (5.3)", ["view", "entry"]],
+  ["compaction", "a snapshot replaces exactly what it includes (7)", ["view", "snapshot"]],
+  ["elections", "no election begins right after a heartbeat or a vote (5.2)", ["slowness", "messages", "vote"]],
+  ["speech", "heartbeats are sent in time", ["slowness", "messages", "leader"]],
+  ["clients", "each operation is executed once, before it is answered (8)", ["clients", "order"]],
 ];
 
+/**
+ * Returns which of the rules' needs a run meets.
+ * @param {Recording} recording
+ * @returns {Record<Need, boolean>}
+ */
+function evidenceIn({ run, story, states, groups }) {
+  /** @type {{state?: Record<string, any>, saved?: {disk?: object}, applied?: object}[]} */
+  const events = run.events.map((/** @type {{what: object}} */ { what }) => what);
+  const changes = events.map(({ state }) => state).filter(Boolean);
+  /** @type {Operation[]} */
+  const operations = run.operations;
+  /** @type {number[]} */
+  const servers = groups.flatMap((/** @type {{members: number[]}} */ { members }) => members);
+  return {
+    view: servers.some((server) => states.isKnown(server)),
+    messages: story.has_known_messages,
+    leader: changes.some(({ role }) => role === "leader"),
+    vote: changes.some(({ vote }) => vote >= 0),
+    terms: changes.some(({ term }) => term > 1),
+    entry: changes.some(({ log }) => log?.[1].length),
+    commit: changes.some(({ commit }) => commit > 0),
+    apply: events.some(({ applied }) => applied),
+    disk: events.some(({ saved }) => saved?.disk),
+    snapshot: changes.some(({ base }) => base?.[0] > 0),
+    slowness: ["liveness", "budget"].includes(run.verdict?.kind) && !operations.length,
+    clients: operations.length > 0,
+    order: operations.some((op) => op.point !== undefined) && operations.every((op) => !op.mark && (op.to === undefined || op.point !== undefined)),
+  };
+}
+
+/** @type {Record<Need, boolean>} It does not change, and takes a pass over the run. */
+let evidence;
+
+/**
+ * Returns why nothing can be said about a rule, or `undefined` if it was checked.
+ * @param {Recording} recording
+ * @param {string} rule
+ * @param {Need[]} needs
+ */
+function whyUnchecked(recording, rule, needs) {
+  const { story } = recording;
+  if (!story.is_checked) return "no rules were checked";
+  if (story.unchecked.includes(rule)) return "an extension of Raft may break it";
+  evidence ??= evidenceIn(recording);
+  return LACKS[needs.find((need) => !evidence[need])];
+}
+
+/** @param {App} app */
 function drawRules(app) {
-  const { findings } = app.story;
+  const { recording } = app;
+  const texts = new Map(RULES.map(([rule, text]) => [rule, text]));
+  const broken = Map.groupBy(recording.violations, ({ finding }) => finding.rule);
+  /** @type {(className: string, sign: string, ...text: (string | HTMLElement)[]) => HTMLElement} */
+  const ruleRow = (className, sign, ...text) => make("li", `rule ${className}`, make("span", "who", sign), " ", ...text);
+
   const list = make("ul", "list");
-  for (const [rule, text] of RULES) {
-    const broken = findings.filter((f) => f.rule === rule);
-    const state = broken.length ? "✕" : app.story.unchecked?.includes(rule) ? "–" : app.recording.states.isKnown(app.group.first) ? "✓" : "?";
-    list.append(make("li", broken.length ? "wrong" : "", make("time", "", ""), make("span", "who", state), make("span", "", text)));
-    for (const finding of broken) {
-      const row = make("li", "", make("time", "", seconds(finding.at)), make("span", "who", app.recording.name(finding.server)), make("span", "", finding.text));
-      row.addEventListener("click", () => app.goEvent(finding.event, finding.at, finding.server));
-      list.append(row);
-    }
+  for (const [rule, violations] of broken) {
+    list.append(ruleRow("wrong", "✕", texts.get(rule) ?? rule), ...violations.map((violation) => momentRow(app, violation, "")));
   }
-  $("rules").replaceChildren(list, make("p", "hint", "Checked at every message, on the states that Raft::view returns. ? means that there is no view."
-    + (app.story.unchecked?.length ? " – means that the rule does not apply to this extension of Raft." : "")));
+  const others = RULES.filter(([rule]) => !broken.has(rule)).map(([rule, text, needs]) => ({ text, reason: whyUnchecked(recording, rule, needs) }));
+  for (const { text, reason } of others) if (!reason) list.append(ruleRow("", "✓", text));
+  for (const { text, reason } of others) if (reason) list.append(ruleRow("unchecked", "–", `${text}: `, make("i", "", reason)));
+
+  const tab = $("rules");
+  tab.replaceChildren(list, make("p", "hint", "✕ broken, ✓ held in this run, – this run does not show. x and X move between violations."));
+  showRow(tab, list.querySelector(".here"));
 }

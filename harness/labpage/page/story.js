@@ -9,6 +9,11 @@ function tellVerdict(app) {
   $("run").textContent = `${run.test}  seed ${run.seed}  ${hasGroups ? `${groups.length} groups, ` : ""}${run.servers} server${run.servers === 1 ? "" : "s"}, ${number(run.calls.length)} calls, ${seconds(run.end, 1)}`;
   if (verdict) {
     const list = make("dl");
+    const add = (name, dd, isExtra) => {
+      const dt = make("dt", "", name);
+      for (const part of [dt, dd]) part.classList.toggle("extra", isExtra);
+      list.append(dt, dd);
+    };
     const line = (name, text, className) => {
       if (!text) return;
       const dd = make("dd", className);
@@ -23,21 +28,22 @@ function tellVerdict(app) {
         more.open = verdict.kind === "deadlock" && !app.recording.blocked.length; // otherwise the tab "locks" has them
         dd.append(more);
       }
-      list.append(make("dt", "", name), dd);
+      add(name, dd, name !== "observed");
     };
     line("observed", verdict.observed, "happened");
-    const first = app.story.mistake ?? app.story.findings[0];
-    if (first) {
-      const go = () => app.goEvent(first.event, first.at, first.server);
-      list.append(make("dt", "", app.story.mistake ? "earlier" : "first violation"), make("dd", "", link(`${first.text}, at ${seconds(first.at)}`, go)));
-    }
+    const { blamed } = app;
+    const linkTo = (moment) => make("dd", "", link(`${seconds(moment.at)}  ${moment.text}`, () => (app.openTab(moment.finding ? "rules" : "steps"), app.stop(moment), app.near(moment.at))));
+    if (blamed) add(app.story.mistake ? "earlier" : blamed.operation ? "operation" : "violation", linkTo(blamed), false);
+    // A violation that cannot have caused this failure is still a bug.
+    const [first] = app.recording.violations;
+    if (first && !app.story.blamed && blamed?.text !== first.text) add("also broken", linkTo(first), false);
     app.recording.jumps.forEach((jump, n) => {
-      list.append(make("dt", "", n ? "and" : "lost"), make("dd", "", link(describeJump(jump), () => app.goJump(n))));
+      add(n ? "and" : "lost", make("dd", "", link(describeJump(jump), () => app.goJump(n))), true);
     });
     line("expected", verdict.expected);
     line("hint", verdict.hint);
     const label = verdict.rerun.includes("LAB_REPLAY=") ? "replay" : "rerun"; // as in the terminal
-    list.append(make("dt", "", label), make("dd", "", make("code", "", verdict.rerun)));
+    add(label, make("dd", "", make("code", "", verdict.rerun)), true);
     $("report").append(list);
   }
   app.comparison?.tell(app);
@@ -45,8 +51,9 @@ function tellVerdict(app) {
   $("lost").hidden = !app.recording.jumps.length;
   document.querySelector("[data-tab=locks]").hidden = !verdict || !run.waiting?.length;
   $("beats").hidden = document.querySelector("[data-tab=rules]").hidden = !isRaft;
-  if (hasGroups) $("side").style.setProperty("--who", "3.6rem");
-  run.gaps.forEach((gap) => $("gaps").append(make("li", "", gap)));
+  $("more").hidden = !!app.comparison;
+  // Every Raft run has the note on timers, so it need not take a line of a small window.
+  run.gaps.forEach((gap) => $("gaps").append(make("li", gap.startsWith("Election timers") ? "extra" : "", gap)));
 }
 
 /// Adds a text to an element, with links for the times and servers in it.
@@ -66,20 +73,11 @@ function linked(app, element, text) {
 }
 
 function drawSteps(app) {
-  const { steps } = app.story;
+  const { steps, run: { verdict }, isRaft } = app.recording;
   const tab = $("steps");
-  const list = make("ul", "list");
-  steps.forEach((step, n) => {
-    const row = make("li", step.wrong ? "wrong" : "", make("time", "", seconds(step.at)), make("span", "who", String(n + 1)), make("span", "", (step.wrong ? "✕ " : "") + step.text));
-    if (n === app.step) {
-      row.classList.add("here");
-      row.setAttribute("aria-current", "true");
-    }
-    row.addEventListener("click", () => app.goStep(n));
-    list.append(row);
-  });
-  tab.replaceChildren();
-  if (steps.length) tab.append(make("p", "hint", "The steps that the report quotes, oldest first. Violations are red. j and k move between steps."), list);
-  else tab.append(make("p", "hint", app.recording.run.verdict ? (app.recording.isRaft ? "No violation was found. " : "") + "Go to the failure (v), and look at the row of the test and at the events before it; or compare this run with one that passes." : "The run passed."));
-  list.querySelector(".here")?.scrollIntoView({ block: "nearest" });
+  const list = make("ul", "list", ...steps.map((step) => momentRow(app, step, `${step.step + 1}${step.isWrong ? " ✕" : ""}`)));
+  if (steps.length) tab.replaceChildren(make("p", "hint", "The steps that the report quotes, oldest first. Wrong ones are red. j and k move between steps."), list);
+  else tab.replaceChildren(make("p", "hint", verdict ? (isRaft ? "No violation was found. " : "") + "Go to the failure (v), and look at the row of the test and at the events before it; or compare this run with one that passes." : "The run passed."));
+  if (verdict?.hint && !app.wholeReport) tab.prepend(make("p", "advice", make("b", "", "hint "), verdict.hint));
+  showRow(tab, list.querySelector(".here"));
 }

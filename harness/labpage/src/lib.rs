@@ -20,9 +20,13 @@
 //! existing run again with `cargo run -p timeline -- old.html --html new.html`. Term colours are
 //! ordered by lightness, so that colour-blind readers can also see their order.
 //!
+//! Everything that can be selected is a *moment* (`moments.js`). The status line, the panels, the badges and the address
+//! all derive from the selected one. A new script needs JSDoc types, which `.ci/lint/run` checks.
+//!
 //! `make browser-tests` checks that:
 //!
-//! - labels do not overlap, and nine servers fit in 1400 × 900 pixels;
+//! - labels do not overlap, and whatever is selected is in view in a window of 1366 × 650 pixels;
+//! - on fresh failures of Labs 3 to 6, the address reopens each event, and the status line names each step;
 //! - every control works with a keyboard and a screen reader;
 //! - a run with 10,000 messages renders within 300 ms of CPU time or, on a slow machine, within
 //!   four times the time that a tiny run takes.

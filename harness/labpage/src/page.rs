@@ -18,6 +18,7 @@ const SCRIPTS: &[&str] = &[
     include_str!("../page/util.js"),
     include_str!("../page/data.js"),
     include_str!("../page/moments.js"),
+    include_str!("../page/places.js"),
     include_str!("../page/state.js"),
     include_str!("../page/axis.js"),
     include_str!("../page/colour.js"),
