@@ -85,7 +85,7 @@ async function twoFailingRunsShowAllTheirViolations() {
   await blamed.click();
   assert.equal(await tab.evaluate(() => (window.app.t / 1e6).toFixed(6)), (await blamed.textContent()).split(" ")[0]);
   assert.ok(await otherRulesAreRed(), "the other run's violation is marked");
-  const [stage, lanes] = await Promise.all(["#stage", "#stage canvas >> nth=1"].map((selector) => tab.locator(selector).boundingBox()));
+  const [stage, lanes] = await Promise.all(["#stage", "#lanes ~ canvas"].map((selector) => tab.locator(selector).boundingBox()));
   assert.ok(lanes.y >= stage.y && lanes.y + 100 < stage.y + stage.height, "the other run is brought into view");
   await picture("violation-of-the-other-run");
 }

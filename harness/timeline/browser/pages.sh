@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Creates the pages that the browser tests open, in the given folder: for recorded failures, for runs that
-# pass, for a test that fails on purpose, for two runs side by side, for the variants of `variants.mjs`, and for a grading.
+# Creates the pages that the browser tests open, in the given folder: for fresh failures of Labs 3 to 6, for stored
+# recordings, for runs that pass, for a test that fails on purpose, for two runs side by side, for the
+# variants of `variants.mjs`, and for a grading.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 mkdir -p "$1"
@@ -11,19 +12,28 @@ if [[ $pages != "$root/target/timeline-pages" && ! -e $mark && -n $(ls -A "$page
     exit 1
 fi
 touch "$mark"
-rm -f "$pages"/*.html
+rm -rf "$pages"/*.html "$pages/stored"
 cd "$root"
-cargo build --quiet --workspace --bin timeline
+cargo build --quiet --workspace --bin timeline --bin mutants
 timeline() { "${CARGO_TARGET_DIR:-target}/debug/timeline" "$@"; }
+
+# These mutants share one build with each other, and with `make smoke`.
+"${CARGO_TARGET_DIR:-target}/debug/mutants" --only R50,R73,R80,R99,K05,S08,X15 smoke --timelines "$pages"
 
 runs=harness/timeline/browser/runs
 node harness/timeline/browser/variants.mjs "$pages"
-for run in "$runs"/*.json "$pages"/*.json; do timeline "$run" --html "$pages/$(basename "$run" .json).html"; done
-rm "$pages"/*.json
+cp "$runs/vote-lost-in-a-crash.json" "$pages"
+mkdir "$pages/stored"
+cp "$runs"/*.json "$pages/stored"
+for release in $(sed -n '1p;$p' staff/stored/order.txt); do
+    tar -xzf "staff/stored/$release/runs.tar.gz" -C "$pages/stored" --wildcards '*.json' --transform "s|^\(\./\)\?|$release-|"
+done
+for run in "$pages"/{,stored/}*.json; do timeline "$run" --html "${run%.json}.html"; done
+rm "$pages"/{,stored/}*.json
 
 # The first test is that of figure-8.json, with the same seed and a correct server.
 seed=0x46b3647
-tests=(raft_3C::old_terms::copies_of_an_old_entry_commit_nothing raft_3A::many_elections raft_3D::snapshot_install_un_crash kvraft_4B::snapshot_size)
+tests=(raft_3C::old_terms::copies_of_an_old_entry_commit_nothing raft_3A::many_elections raft_3C::figure_8_unreliable kvraft_4B::snapshot_size)
 LAB_TRACE=always LAB_SEED=$seed cargo test --quiet --workspace --test lab -- --exact "${tests[@]}"
 for test in "${tests[@]}"; do mv "${CARGO_TARGET_DIR:-target}/lab/${test//::/.}-$seed.html" "$pages/${test##*::}.html"; done
 passed=$pages/${tests[0]##*::}.html

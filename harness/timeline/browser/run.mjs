@@ -8,6 +8,7 @@ import { readdirSync, existsSync, mkdirSync, readFileSync, statSync } from "node
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
+import { blame, locks, reads, searching, selection, shards } from "./selection.mjs";
 
 const [folder, pictures] = process.argv.slice(2);
 const root = new URL("../../../", import.meta.url);
@@ -28,7 +29,7 @@ const browser = await chromium.launch({
   args: ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"],
 });
 
-const context = await browser.newContext({ viewport: { width: 1400, height: 900 } });
+const context = await browser.newContext({ viewport: { width: 1366, height: 650 } });
 context.setDefaultTimeout(120_000);
 
 /// Errors of the current page, and its requests to a network.
@@ -126,9 +127,12 @@ const common = {
     const { size } = statSync(join(folder, name));
     if (calls <= 10_000) assert.ok(size <= 2_000_000, `${size} bytes for ${calls} calls`);
   },
-  async "all servers are visible without scrolling"(tab) {
-    const hidden = await tab.evaluate(() => [$("stage"), document.documentElement].map((e) => e.scrollHeight - e.clientHeight));
-    assert.deepEqual(hidden, [0, 0]);
+  async "the page fits the window, and the selected server is in view"(tab) {
+    const { overflow, top, bottom } = await tab.evaluate(() => {
+      const { y, h } = app.lanes.rowOf[app.server], { scrollTop, clientHeight } = $("stage");
+      return { overflow: document.documentElement.scrollHeight - innerHeight, top: y - scrollTop, bottom: scrollTop + clientHeight - y - h };
+    });
+    assert.ok(overflow === 0 && top >= 21 && bottom >= -1, JSON.stringify({ overflow, top, bottom }));
   },
   async "no labels overlap at three zoom levels"(tab) {
     const last = await tab.evaluate(() => `S${app.group.members.length - 1}`);
@@ -141,7 +145,7 @@ const common = {
   // In one task, because nearly all the cost of a key is in painting the next frame.
   async "no key causes an error"(tab) {
     await tab.evaluate(() => {
-      for (const key of [..."vwjkwnp][fFxXdlhzr+-zh0gGuu", "Escape"]) {
+      for (const key of [..."vwjkwnp][fFxXdlhzr+-zh0gGuuaamm", "Escape"]) {
         actions(app)[key]();
         app.draw();
       }
@@ -155,7 +159,7 @@ const navigation = {
     const { verdict } = await state(tab);
     if (!verdict) return;
     await press(tab, "0");
-    await tab.mouse.click(700, 420);
+    await tab.click("#stage");
     await tab.click("#go");
     const now = await press(tab, "Escape");
     assert.equal(now.t, now.failedAt);
@@ -167,9 +171,8 @@ const navigation = {
     let now = await press(tab, "w");
     assert.ok(now.why && now.tab === "steps");
     if (before.steps.length > 1) {
-      const wrong = before.steps.findIndex((step) => step.wrong);
-      assert.equal(now.step, wrong < 0 ? before.steps.length - 1 : wrong);
-      if (wrong >= 0) assert.equal(await tab.locator("#steps .here.wrong").count(), 1);
+      if (!before.steps.some((step) => step.wrong)) assert.equal(now.step, before.steps.length - 1);
+      else assert.equal(await tab.locator("#steps .here.wrong").count(), 1);
       now = await press(tab, "k");
       now = await press(tab, "j");
       assert.equal(now.t, before.steps[now.step].at);
@@ -213,10 +216,8 @@ const navigation = {
   async "search finds, and goes there"(tab) {
     await press(tab, "/");
     await tab.keyboard.type("term");
-    await tab.keyboard.press("Enter");
-    await tab.keyboard.press("Escape");
-    const rows = await tab.locator("#events li").count();
-    assert.ok(rows > 0, "nothing found");
+    await press(tab, "Enter");
+    assert.match(await tab.textContent("#events .here"), /term/);
     await press(tab, "Escape");
   },
   async "a click on a message shows what is in it"(tab) {
@@ -232,13 +233,13 @@ const navigation = {
       if (!m) return null;
       const box = lanes.canvas.getBoundingClientRect(), stage = document.getElementById("stage").getBoundingClientRect();
       const y = (lanes.middle[m.from] + lanes.middle[m.to]) / 2 + box.top;
-      return y < stage.bottom && y > stage.top ? { x: (view.x(m.sent) + view.x(m.arrived)) / 2 + box.left, y } : null;
+      return y < stage.bottom && y > stage.top + 22 ? { x: (view.x(m.sent) + view.x(m.arrived)) / 2 + box.left, y } : null;
     });
     if (!place) return;
     await tab.mouse.click(place.x, place.y);
     const now = await press(tab, "Shift");
     assert.notEqual(now.call, null, "no message chosen");
-    assert.ok((await tab.textContent("#state .message")).includes("request: sent"));
+    assert.ok((await tab.textContent("#message")).includes("request: sent"));
   },
 };
 
@@ -307,15 +308,24 @@ const serverRows = (tab) => tab.evaluate(() => app.lanes.rows.filter((row) => ro
 
 /// Further tests, by page.
 const special = {
+  "R50-commit-old-term.html": { ...selection, ...blame },
+  "R73-apply-under-lock.html": locks,
+  "R80-vote-not-saved.html": { ...selection, ...blame, ...navigation, ...controls, ...accessibility },
+  "R99-install-older.html": { ...selection, ...blame },
+  "K05-dedupe-not-replicated.html": { ...selection, ...blame, ...navigation, ...accessibility },
+  "S08-repeated-install-overwrites.html": { ...selection, ...blame, ...shards },
+  "X15-read-without-confirmation.html": { ...selection, ...blame, ...reads },
+  "figure_8_unreliable.html": { ...selection, ...navigation, ...searching },
   "vote-lost-in-a-crash.html": {
+    ...blame, // its first violation is harmless
     async "the chance of the failure is drawn, and l goes to its jumps"(tab) {
       assert.match(await texts(tab), /100 %.*chance of this failure.*40 % → 100 %/);
+      await press(tab, "m");
       await tab.getByText("from 8.940 s to 8.943 s, the chance of this failure rose from 40 % to 100 %: S1 asks for votes in T9").press("Enter");
       assert.equal((await state(tab)).t, 8943340);
       const { t, from, to } = await press(tab, "l");
       assert.ok(t === 8934702 && from < t && t < to && to - from < 10e3);
     },
-    ...navigation, ...controls, ...accessibility,
   },
   "fails_on_purpose.html": {
     async "opens on the span that its report quotes, and lists those steps"(tab, name) {
@@ -332,8 +342,6 @@ const special = {
       assert.deepEqual(listed.map((step, n) => step.text.slice(0, quoted[n]?.[2].length)), quoted.map((line) => line[2]));
     },
   },
-  "executed-twice.html": { ...navigation, ...accessibility },
-  "snapshot_install_un_crash.html": navigation,
   "many_elections.html": {
     async "later terms are darker"(tab) {
       const greys = await tab.evaluate(() => app.recording.terms.led.map((term) => {
@@ -350,8 +358,8 @@ const special = {
     async "shows who holds which lock, and where it waits"(tab, name) {
       await open(tab, name);
       const [timer, applier] = await tab.locator("#locks .holder:visible").allTextContents();
-      assert.match(applier, /S1 applier.*raft.rs:208.*a mutex.*raft.rs:210/);
-      assert.match(timer, /S1 timer.*raft.rs:170.*a mutex.*raft.rs:171/);
+      assert.match(applier, /S1 applier.*raft.rs:208.*raft.rs:210 for the lock taken at raft.src.raft.rs:170, held by timer/);
+      assert.match(timer, /S1 timer.*raft.rs:170.*raft.rs:171 for the lock taken at raft.src.raft.rs:208, held by applier/);
       assert.match(await texts(tab), /applier waits at raft.src.raft.rs:210/);
     },
   },
@@ -401,7 +409,7 @@ const special = {
     },
     async "a search finds the markers of tracks"(tab) {
       await tab.fill("#search", "shard 4: frozen");
-      await press(tab, "Escape");
+      await press(tab, "Enter");
       assert.match(await tab.textContent("#events"), /shard 4: frozen for G6/);
     },
   },
@@ -520,8 +528,17 @@ for (const name of new Set([...pages, ...Object.keys(special)])) {
   if (pictures) await tab.screenshot({ path: join(pictures, name.replace(/html$/, "png")) });
   await run({ ...common, ...special[name] }, tab, name);
 }
+const stored = readdirSync(join(folder, "stored"));
+for (const name of stored) {
+  const opens = async () => {
+    await open(tab, join("stored", name));
+    await tab.evaluate(() => app.story.steps.forEach((_, n) => (app.goStep(n), n % 8 || app.draw())));
+    assert.ok((await colourful(tab, "lanes")) > 6, "the lanes are empty");
+  };
+  await run({ "a stored recording opens": opens }, tab, name);
+}
 await run(figures, tab, "the book's figures");
 await run(grading, tab, "grading/index.html");
 await browser.close();
-console.log(`${pages.length + 1} pages: ${passed} tests passed, ${failed} failed`);
+console.log(`${pages.length + stored.length + 1} pages: ${passed} tests passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);

@@ -38,6 +38,14 @@ function withShortCulprit(run) {
   return run;
 }
 
+/// Makes each of the two tasks that hold a lock wait for the other's.
+function withCycle(run) {
+  const [one, other] = run.waiting.filter((task) => task.holds?.length);
+  [one.wants, other.wants] = [other.holds[0], one.holds[0]];
+  return run;
+}
+
+write("deadlock", withCycle(read("deadlock")));
 const vote = read("vote-lost-in-a-crash");
 write("long", repeated(vote, 10_000));
 write("longest", repeated({ ...vote, events: vote.events.filter(({ what }) => what === "started" || what.state?.role) }, 100_000));
