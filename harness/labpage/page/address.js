@@ -26,13 +26,13 @@ function writeFragment(app) {
   for (const group of app.unfolded) parts.append("open", group);
   if ($("stage").scrollTop) parts.set("y", String(Math.round($("stage").scrollTop)));
 
-  app.fragment = `#${parts}`;
+  const fragment = `#${parts}`;
   clearTimeout(addressRetry);
-  if (location.hash === app.fragment) return;
+  if (location.hash === fragment) return;
   // Browsers refuse frequent changes, as during a drag: some silently, and some with an error.
   addressRetry = setTimeout(() => writeFragment(app), 500);
   try {
-    history.replaceState(null, "", app.fragment);
+    history.replaceState(null, "", fragment);
   } catch (error) {
     if (!(error instanceof DOMException)) throw error;
   }

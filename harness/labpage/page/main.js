@@ -27,7 +27,6 @@ class App {
     // What the next frame scrolls the lanes to. A position comes first.
     this.scrollTop = null;
     this.scrollTo = "selection";
-    this.fragment = "";
     this.jump = -1;
     this.beats = false;
     this.query = "";

@@ -58,10 +58,18 @@ function listenOn(app, lanes) {
   });
   canvas.addEventListener("pointerup", (event) => {
     $("tip").hidden = true;
-    if (drag && !drag.moved) click(app, lanes, event.offsetX, event.offsetY);
+    if (drag && !drag.moved) click(app, lanes, event.offsetX, heightOfPointer(event));
     drag = null;
   });
   canvas.addEventListener("pointerleave", () => ($("tip").hidden = true));
+}
+
+/**
+ * Returns the pointer's height on the lanes. It is on the axis if that covers the row below it.
+ * @param {PointerEvent} event
+ */
+function heightOfPointer({ clientY, offsetY }) {
+  return clientY < $("ruler").getBoundingClientRect().bottom ? 0 : offsetY;
 }
 
 /** @type {(lanes: Lanes, y: number) => Row | undefined} */
@@ -128,9 +136,10 @@ function momentAt(lanes, row, x, y) {
  * @param {Lanes} lanes
  * @param {PointerEvent} event
  */
-function hover(lanes, { offsetX, offsetY, clientX, clientY }) {
+function hover(lanes, event) {
+  const { offsetX, clientX, clientY } = event;
   const tip = $("tip");
-  tip.textContent = describePoint(lanes, offsetX, offsetY);
+  tip.textContent = describePoint(lanes, offsetX, heightOfPointer(event));
   tip.hidden = !tip.textContent;
   tip.style.left = "0"; // so that its width does not depend on where it was
   tip.style.left = `${clamp(clientX + 14, 0, innerWidth - tip.offsetWidth)}px`;

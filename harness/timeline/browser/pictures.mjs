@@ -22,8 +22,8 @@ const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
   args: ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"],
 });
-for (const { name, page, keys, step, height = 880 } of SHOTS) {
-  const tab = await browser.newPage({ viewport: { width: 1120, height }, colorScheme: "light" });
+for (const { name, page, keys, step, height = 720 } of SHOTS) {
+  const tab = await browser.newPage({ viewport: { width: 1280, height }, colorScheme: "light" });
   await tab.goto(pathToFileURL(join(pages, `${page}.html`)).href);
   await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes", null, { timeout: 60_000 });
   for (const key of keys) {
