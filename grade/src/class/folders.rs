@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
-use walkdir::WalkDir;
+use walkdir::{DirEntry, WalkDir};
 
 use super::gradebook::Row;
 use super::identity::Identity;
@@ -111,25 +111,45 @@ pub(super) fn without_number(folder: &str) -> &str {
     numbered.map_or(folder, |(name, _)| name)
 }
 
-/// Returns the files that staff have added to or edited in a submission's feedback, relative to `out`.
+/// Returns a submission's *notes*, relative to `out`: the files that staff have added to or edited in its feedback.
 pub(crate) fn notes(out: &Path, submission: &str) -> Vec<PathBuf> {
     staff_files(out, submission, |path| Ledger::new(out).is_edited(path).unwrap_or(true))
 }
 
 /// Like [`notes`], but `is_edited` judges the files whose names the grader uses.
 fn staff_files(out: &Path, submission: &str, is_edited: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
-    let is_note = |path: &PathBuf| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let folder = out.join(submission).join(FEEDBACK);
+    let note = |file: DirEntry| {
+        let name = file.path().strip_prefix(&folder).ok()?.to_string_lossy();
+        let path = file.path().strip_prefix(out).ok()?;
         // An added file is known by its name, because a merge by 2027.4 or earlier stamped it as the grader's.
-        let is_generated = name == REPORT || name.contains("-0x");
-        !name.starts_with('.') && (!is_generated || is_edited(path))
+        (!is_litter(&name) && (!is_generated(&name) || is_edited(path))).then(|| path.to_owned())
     };
-    let all = WalkDir::new(out.join(submission).join(FEEDBACK)).sort_by_file_name().into_iter();
-    let files = all.flatten().filter(|entry| !entry.file_type().is_dir());
-    files
-        .filter_map(|file| Some(file.path().strip_prefix(out).ok()?.to_owned()))
-        .filter(is_note)
-        .collect()
+    let all = WalkDir::new(&folder).sort_by_file_name().into_iter().flatten();
+    all.filter(|entry| !entry.file_type().is_dir()).filter_map(note).collect()
+}
+
+/// Returns `true` for the name of the report, and for those of a failed run's files, such as `TEST-0x5eed.replay`.
+fn is_generated(name: &str) -> bool {
+    let ending = name.rsplit_once("-0x").and_then(|(_, rest)| rest.split_once('.'));
+    let is_of_run = ending.is_some_and(|(seed, extension)| {
+        u64::from_str_radix(seed, 16).is_ok() && ["html", "replay", "txt"].contains(&extension)
+    });
+    name == REPORT || is_of_run
+}
+
+/// Returns `true` for what an editor, a file manager or the grader leaves behind. Such a file is neither a note nor
+/// feedback. `path` is relative to a results folder, or to its feedback.
+pub(crate) fn is_litter(path: &str) -> bool {
+    const PREFIXES: [&str; 3] = [".", "~$", "__macosx"];
+    const SUFFIXES: [&str; 8] =
+        ["~", "#", ".bak", ".old", ".save", ".swp", ".tmp", ":zone.identifier"];
+    const NAMES: [&str; 3] = ["desktop.ini", "thumbs.db", "icon\r"];
+    path.to_lowercase().split(['/', '\\']).any(|name| {
+        PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+            || SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+            || NAMES.contains(&name)
+    })
 }
 
 /// Lists files in `out` for a message, each on a new line.

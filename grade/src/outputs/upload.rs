@@ -8,12 +8,13 @@ use anyhow::Result;
 use super::overview::Overview;
 use super::results::GRADE;
 use super::{FEEDBACK, REPORT, report};
+use crate::class::folders;
 use crate::class::gradebook::{Gradebook, Row, StudentScore};
 use crate::class::recipient::{CANVAS, MOODLE, Recipient};
 use crate::class::unused::Kind;
 use crate::files::ledger::Ledger;
 use crate::files::text::{counted, key};
-use crate::files::{Files, archive, has_extension, read_json, workspace};
+use crate::files::{Files, archive, read_json, workspace};
 use crate::policy::Terms;
 
 const MISNAMED: &str = "the reply would not open under the name of the submitted file";
@@ -29,7 +30,7 @@ pub(super) fn remove(ledger: &Ledger) -> Result<()> {
 pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     let ledger = Ledger::new(out);
     let book = overview.book;
-    let is_whole = cfg!(feature = "formats") && book.rows.iter().all(|row| row.marks.is_some());
+    let is_whole = book.rows.iter().all(|row| row.marks.is_some());
     let name = book.recipients.values().next().filter(|_| is_whole).map(Recipient::upload);
     let Some(name) = name else { return Ok(()) };
 
@@ -134,11 +135,6 @@ fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Ro
 /// Returns the feedback in a submission's folder, including any files that staff edited or added.
 fn feedback(folder: &Path) -> Result<Files> {
     let mut files = workspace::read(&folder.join(FEEDBACK))?;
-    // Superseded reports, and what editors and file managers leave behind.
-    files.retain(|path, _| {
-        !has_extension(path, "old")
-            && !path.ends_with('~')
-            && !path.split('/').any(|name| name.starts_with('.'))
-    });
+    files.retain(|path, _| !folders::is_litter(path));
     Ok(files)
 }
