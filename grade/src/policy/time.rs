@@ -4,34 +4,45 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
+use jiff::civil::{self, Date, DateTime};
+use jiff::fmt::strtime::BrokenDownTime;
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 use serde::{Deserialize, Serialize};
 
 use crate::files::text;
 
-const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
+/// The date formats, by the values of `--date-order` that allow them. They apply after [`SPELLINGS`].
+const DATES: [(&[Order], &[&str]); 8] = [
+    (&ORDERS, &["%Y/%m/%d", "%Y.%m.%d", "%Y.%m.%d.", "%Y 年 %m 月 %d", "%y 年 %m 月 %d"]),
+    (&ORDERS, &["%d %b %Y", "%d %B %Y", "%d %b %y", "%d %B %y", "%Y %b %d", "%Y %B %d"]),
+    (&ORDERS, &["%b %d %Y", "%B %d %Y", "%b %d %y", "%B %d %y", "%b. %d %Y", "%d %b. %Y"]),
+    (&ORDERS, &["%d. %b %Y", "%d. %B %Y", "%d. %b. %Y"]),
+    (&ORDERS, &["%d/%b/%Y", "%d/%B/%Y", "%d/%b/%y", "%b/%d/%Y", "%Y/%b/%d"]),
+    (&[Order::DayFirst], &["%d/%m/%Y", "%d/%m/%y", "%d.%m.%Y", "%d.%m.%y"]),
+    (&[Order::MonthFirst], &["%m/%d/%Y", "%m/%d/%y"]),
+    (&[Order::YearFirst], &["%y/%m/%d", "%y.%m.%d"]),
 ];
 
-const WEEKDAYS: [&str; 7] =
-    ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
+const CLOCKS: [&str; 2] = ["%H:%M", "%H:%M:%S%.f"];
 
-/// Words and ordinal suffixes that are ignored in a date. `t` is the separator in `2026-11-26T04:59:00Z`.
-const FILLERS: [&str; 8] = ["t", "at", "of", "on", "st", "nd", "rd", "th"];
+/// Replacements that reduce the number of formats.
+const SPELLINGS: [(&str, &str); 8] = [
+    ("-", "/"),
+    ("日", " "),
+    ("a.m.", "am"),
+    ("p.m.", "pm"),
+    ("上午", " am "),
+    ("下午", " pm "),
+    ("september", "sep"),
+    ("sept", "sep"),
+];
 
-/// Characters that are ignored in a Chinese date: those for "year", "month" and "day", and those in weekday names.
-const CHINESE_FILLERS: &str = "年月日星期周一二三四五六天";
+/// The suffixes of a day: those of ordinal numbers, and the separator in `2026-11-26T04:59:00Z`.
+const SUFFIXES: [&str; 5] = ["st", "nd", "rd", "th", "t"];
+
+/// The characters of Chinese weekdays.
+const WEEKDAY: &str = "星期周一二三四五六天";
 
 /// An instant, serialized in RFC 3339 format: `2026-11-26T04:59:00Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -41,7 +52,7 @@ pub struct Time(pub SystemTime);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Zone {
     /// A fixed offset, in minutes ahead of UTC.
-    Offset(i64),
+    Offset(i32),
     /// A time zone name, such as `America/New_York`.
     Named(String),
 }
@@ -62,18 +73,10 @@ pub(crate) struct Written {
     /// The date that results from each possible order of day, month and year. If the format is unambiguous, all orders
     /// give the same date.
     readings: Vec<(Order, Date)>,
-    /// The time of day in 24-hour format, such as `23:59:00`. The seconds may have a fractional part.
-    clock: String,
+    clock: civil::Time,
     zone: Option<Zone>,
     /// An abbreviation such as `EST`, which can stand for several time zones.
     abbreviation: Option<String>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Date {
-    year: u32,
-    month: u32,
-    day: u32,
 }
 
 impl TryFrom<String> for Time {
@@ -104,14 +107,14 @@ impl Written {
         let usual = text::normalized(text.trim()).replace(['\u{2212}', '\u{2013}'], "-");
         let usual = since_epoch(&usual).unwrap_or(usual);
         split(&usual).with_context(|| {
-            format!("`{text}` is not a date with a time of day, such as 2026-11-25T23:59:00-05:00")
+            format!("`{text}` is not a valid date with a time, such as 2026-11-25T23:59:00-05:00")
         })
     }
 
     /// Reformats a timestamp as `2026-11-25-20-00-00`, or returns `None` if it is invalid or ambiguous.
     pub(crate) fn sortable(text: &str) -> Option<String> {
         let written = Written::parse(text).ok().filter(|one| !one.is_ambiguous(&ORDERS))?;
-        Some(written.local(&ORDERS).ok()?.replace(['T', ':'], "-"))
+        Some(written.local(&ORDERS).ok()?.strftime("%F-%H-%M-%S%.f").to_string())
     }
 
     pub(crate) fn allows(&self, order: Order) -> bool {
@@ -131,13 +134,9 @@ impl Written {
         allowed.map(|(_, day)| *day).collect()
     }
 
-    /// Formats the time as RFC 3339, without a zone.
-    fn local(&self, orders: &[Order]) -> Result<String> {
-        ensure!(!self.readings.is_empty(), "there is no such day or time");
-        let day = self.days(orders).pop_first();
-        let Date { year, month, day } = day.context("the date does not match --date-order")?;
-        ensure!((1971..3000).contains(&year), "the year is out of range");
-        Ok(format!("{year}-{month:02}-{day:02}T{}", self.clock))
+    fn local(&self, orders: &[Order]) -> Result<DateTime> {
+        let day = self.days(orders).pop_first().context("the date does not match --date-order")?;
+        Ok(day.to_datetime(self.clock))
     }
 
     /// Converts the timestamp to an instant. `zone` is used only if the timestamp does not specify a time zone.
@@ -146,19 +145,16 @@ impl Written {
     /// unambiguous under those orders.
     pub(crate) fn time(&self, orders: &[Order], zone: Option<&Zone>) -> Result<Time> {
         let local = self.local(orders)?;
-        let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));
-        let as_if_utc = as_if_utc.map_err(|_| anyhow!("there is no such day or time"))?;
-        let minutes = match (self.zone.as_ref().or(zone), self.abbreviation.as_deref()) {
-            (Some(Zone::Named(name)), short) => offset_in(name, &local, short)?,
+        let offset = match (self.zone.as_ref().or(zone), self.abbreviation.as_deref()) {
+            (Some(Zone::Named(name)), short) => offset_in(name, local, short)?,
             (_, Some(short)) => bail!(
                 "the time zone `{short}` is ambiguous: replace it with an offset or a name, such as \
                  America/New_York; for a table, you can pass the name as --time-zone instead"
             ),
-            (Some(Zone::Offset(minutes)), None) => *minutes,
+            (Some(Zone::Offset(minutes)), None) => Offset::from_seconds(60 * minutes)?,
             (None, None) => bail!("the time zone is unknown"),
         };
-        let offset = Duration::from_mins(minutes.unsigned_abs());
-        Ok(Time(if minutes > 0 { as_if_utc - offset } else { as_if_utc + offset }))
+        Ok(Time(offset.to_timestamp(local)?.try_into()?))
     }
 }
 
@@ -177,15 +173,14 @@ fn since_epoch(text: &str) -> Option<String> {
 fn split(text: &str) -> Option<Written> {
     let (before, after) = text.split_once(':')?;
     let date = before.trim_end_matches(|c: char| c.is_ascii_digit());
-    let hour: u32 = before[date.len()..].parse().ok()?;
     let rest = after.trim_start_matches(|c: char| c.is_ascii_digit() || ":.".contains(c));
-    let minutes = &after[..after.len() - rest.len()];
-    let seconds = if minutes.contains(':') { "" } else { ":00" };
+    let clock = &text[date.len()..text.len() - rest.len()];
+    let clock = CLOCKS.iter().find_map(|format| civil::Time::strptime(format, clock).ok())?;
 
     let is_abbreviation = |word: &str| {
         (2..=5).contains(&word.len())
             && word.bytes().all(|byte| byte.is_ascii_uppercase())
-            && Parts::read(&word.to_lowercase()).is_none()
+            && !["AM", "PM"].contains(&word)
     };
     let (mut date, mut zone, mut abbreviation) = (date.to_owned(), None, None);
     for word in rest.split([' ', '[', ']']) {
@@ -200,87 +195,51 @@ fn split(text: &str) -> Option<Written> {
             Err(_) => date = format!("{date} {word}"),
         }
     }
-    let date = Parts::read(&date.to_lowercase().replace(".m.", "m"))?;
-    let hour = match date.is_afternoon {
-        Some(true) if hour > 12 => hour,
-        Some(_) if hour > 12 => return None,
-        Some(is_afternoon) => hour % 12 + 12 * u32::from(is_afternoon),
-        None => hour,
+    let date =
+        SPELLINGS.iter().fold(date.to_lowercase(), |date, (from, to)| date.replace(from, to));
+    let mut words: Vec<&str> =
+        date.split([' ', ',', '_', '(', ')']).filter_map(significant).collect();
+    let half = words.extract_if(.., |word| ["am", "pm"].contains(word)).next();
+    // `%I` would reject `23:59 PM`, which people do write.
+    let hour = match (half, clock.hour()) {
+        (Some("am"), 13..) => return None,
+        (Some("am"), 12) => 0,
+        (Some("pm"), hour @ ..12) => hour + 12,
+        (_, hour) => hour,
     };
-    let clock = format!("{hour:02}:{minutes}{seconds}");
-    Some(Written { readings: date.readings()?, clock, zone, abbreviation })
+    let (clock, readings) = (clock.with().hour(hour).build().ok()?, readings(&words.join(" ")));
+    (!readings.is_empty()).then_some(Written { readings, clock, zone, abbreviation })
 }
 
-/// The components of a date as written, before it is decided which number is the day, the month or the year.
-#[derive(Default)]
-struct Parts {
-    numbers: Vec<u32>,
-    /// The number of digits that each number was written with.
-    digits: Vec<usize>,
-    named_month: Option<u32>,
-    is_afternoon: Option<bool>,
-    has_dots: bool,
-    is_chinese: bool,
+/// Returns a word of a date without its suffix, or `None` for a weekday or a filler.
+fn significant(word: &str) -> Option<&str> {
+    if word.starts_with(|c: char| c.is_ascii_digit()) {
+        return SUFFIXES.iter().find_map(|suffix| word.strip_suffix(suffix)).or(Some(word));
+    }
+    let is_weekday = BrokenDownTime::parse_prefix("%a", word).is_ok()
+        || word.chars().all(|c| WEEKDAY.contains(c));
+    (!is_weekday && !["at", "of", "on", "/", "@"].contains(&word)).then_some(word)
 }
 
-impl Parts {
-    /// Parses a date. Returns `None` if it contains an unrecognized word.
-    fn read(text: &str) -> Option<Parts> {
-        let has_dots = text.contains('.') && !text.contains('/');
-        let mut date = Parts { has_dots, is_chinese: text.contains('年'), ..Parts::default() };
-        for digits in text.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()) {
-            date.numbers.push(digits.parse().ok()?);
-            date.digits.push(digits.len());
+/// Returns the date that `text` stands for in each order of day, month and year.
+fn readings(text: &str) -> Vec<(Order, Date)> {
+    // jiff accepts a year of any length, and needs no space before it. It would read `3/3/26` as a day in 2003, and find
+    // a day in `Nov 2026`.
+    let numbers =
+        Vec::from_iter(text.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()));
+    let has_year = |date: &Date| {
+        let years = [date.year().to_string(), format!("{:02}", date.year() % 100)];
+        let is_written = years.iter().any(|year| numbers.contains(&&**year));
+        is_written && numbers.len() > 1 && (1971..3000).contains(&date.year())
+    };
+    let mut readings = Vec::new();
+    for (orders, formats) in DATES {
+        let dates = formats.iter().filter_map(|format| Date::strptime(format, text).ok());
+        for date in dates.filter(has_year) {
+            readings.extend(orders.iter().map(|order| (*order, date)));
         }
-        for word in text.split(|c: char| !c.is_alphabetic()) {
-            let abbreviates = |name: &&str| word.len() >= 3 && name.starts_with(word);
-            if let Some((month, _)) = (1..).zip(&MONTHS).find(|(_, name)| abbreviates(name)) {
-                date.named_month = Some(month);
-            } else if ["am", "pm", "上午", "下午"].contains(&word) {
-                date.is_afternoon = Some(["pm", "下午"].contains(&word));
-            } else if !WEEKDAYS.iter().any(abbreviates)
-                && !FILLERS.contains(&word)
-                && !word.chars().all(|c| CHINESE_FILLERS.contains(c))
-            {
-                return None;
-            }
-        }
-        Some(date)
     }
-
-    /// Returns the possible date for each field order, or `None` if there are too few or too many numbers.
-    fn readings(&self) -> Option<Vec<(Order, Date)>> {
-        let day = |year, month, day| Date {
-            year: if year < 100 { 2000 + year } else { year },
-            month,
-            day,
-        };
-        let mut readings = match (self.named_month, &self.numbers[..]) {
-            (Some(month), &([year @ 1000..=9999, number] | [number, year])) => {
-                ORDERS.map(|order| (order, day(year, month, number))).into()
-            }
-            (None, &[year, month, number]) if year >= 1000 || self.is_chinese => {
-                ORDERS.map(|order| (order, day(year, month, number))).into()
-            }
-            (None, &[first, second, third]) => {
-                let mut readings = vec![(Order::DayFirst, day(third, second, first))];
-                // Dates written with dots do not normally put the month first.
-                if !self.has_dots || second > 12 {
-                    readings.push((Order::MonthFirst, day(third, first, second)));
-                }
-                if self.digits[2] < 2 {
-                    readings.clear();
-                }
-                if self.digits[0] == 2 {
-                    readings.push((Order::YearFirst, day(first, second, third)));
-                }
-                readings
-            }
-            _ => return None,
-        };
-        readings.retain(|(_, one)| (1..=12).contains(&one.month) && (1..=31).contains(&one.day));
-        Some(readings)
-    }
+    readings
 }
 
 impl FromStr for Zone {
@@ -303,7 +262,7 @@ impl FromStr for Zone {
                 None => (digits, "0"),
             };
             let (hours, minutes): (u8, u8) = (hours.parse().ok()?, minutes.parse().ok()?);
-            (hours <= 14 && minutes < 60).then(|| i64::from(hours) * 60 + i64::from(minutes))
+            (hours <= 14 && minutes < 60).then(|| i32::from(hours) * 60 + i32::from(minutes))
         };
         match minutes() {
             Some(minutes) if offset.starts_with('-') => Ok(Zone::Offset(-minutes)),
@@ -325,24 +284,15 @@ pub(super) fn named_zone(text: &str) -> Option<String> {
 }
 
 /// Returns a zone's UTC offset at an instant, in seconds.
-#[cfg(feature = "formats")]
 pub(super) fn offset_at(zone: &str, time: Time) -> Option<i64> {
-    let rules = jiff::tz::TimeZone::get(zone).ok()?;
+    let rules = TimeZone::get(zone).ok()?;
     Some(rules.to_offset(time.0.try_into().ok()?).seconds().into())
 }
 
-#[cfg(not(feature = "formats"))]
-pub(super) fn offset_at(_zone: &str, _time: Time) -> Option<i64> {
-    None
-}
-
-/// Returns a zone's UTC offset at a local time, in minutes. An `abbreviation` must be the zone's own at that time.
-#[cfg(feature = "formats")]
-fn offset_in(zone: &str, local: &str, abbreviation: Option<&str>) -> Result<i64> {
-    use jiff::tz::{AmbiguousOffset, TimeZone};
-
+/// Returns a zone's UTC offset at a local time. An `abbreviation` must be the zone's own at that time.
+fn offset_in(zone: &str, local: DateTime, abbreviation: Option<&str>) -> Result<Offset> {
     let rules = TimeZone::get(zone).with_context(|| format!("unknown time zone {zone}"))?;
-    let time = rules.to_ambiguous_timestamp(local.parse()?);
+    let time = rules.to_ambiguous_timestamp(local);
     match (time.offset(), abbreviation) {
         (AmbiguousOffset::Unambiguous { .. } | AmbiguousOffset::Fold { .. }, Some(short)) => {
             let readings = [time.earlier()?, time.later()?].map(|one| rules.to_offset_info(one));
@@ -353,19 +303,14 @@ fn offset_in(zone: &str, local: &str, abbreviation: Option<&str>) -> Result<i64>
                     readings[0].abbreviation()
                 )
             })?;
-            Ok(i64::from(own.offset().seconds() / 60))
+            Ok(own.offset())
         }
-        (AmbiguousOffset::Unambiguous { offset }, None) => Ok(i64::from(offset.seconds() / 60)),
+        (AmbiguousOffset::Unambiguous { offset }, None) => Ok(offset),
         _ => bail!(
             "this time is skipped or repeated when the clocks change in {zone}: add an offset, \
              such as -05:00"
         ),
     }
-}
-
-#[cfg(not(feature = "formats"))]
-fn offset_in(zone: &str, _local: &str, _abbreviation: Option<&str>) -> Result<i64> {
-    bail!("to use the time zone {zone}, build grade with `--features formats`")
 }
 
 #[cfg(test)]
@@ -394,6 +339,9 @@ mod tests {
             "2026年11月28日 星期六 10:05 +08:00",
             "26年11月28日 10:05 +08:00",
             "2026-11-27T21:05:00-05:00[America/New_York]",
+            "Nov. 27, 2026, 21:05 PM -0500",
+            "9:05 pm on Friday 27th of November 2026 -0500",
+            "2026年 11月 28日 星期日上午10:05:00 GMT+8",
             "1795831500",
             "1795831500000",
         ] {
@@ -402,22 +350,29 @@ mod tests {
     }
 
     #[test]
+    fn a_single_digit_is_no_year() {
+        assert_eq!(read("3/3/26 12:30 AM UTC").unwrap(), "2026-03-03T00:30:00Z");
+    }
+
+    #[test]
     fn ambiguous_and_invalid_times_are_rejected() {
         for (text, why) in [
             ("2026-11-10T00:00:00", "needs a time zone"),
             ("2026-11-10 00:00 CST", "the time zone `CST` is ambiguous"),
-            ("2026-11-10", "is not a date with a time"),
-            ("46351.83", "is not a date with a time"),
-            ("Nov 27 9:00 UTC", "is not a date with a time"),
-            ("ééééé:", "is not a date with a time"),
+            ("2026-11-10", "is not a valid date"),
+            ("46351.83", "is not a valid date"),
+            ("Nov 27 9:00 UTC", "is not a valid date"),
+            ("Nov 2026 9:00 UTC", "is not a valid date"),
+            ("2026-11-10 20:00 AM UTC", "is not a valid date"),
+            ("ééééé:", "is not a valid date"),
             ("01/12/2026 9:00 UTC", "ambiguous date"),
             ("26/11/25 20:00 UTC", "ambiguous date"),
             ("26-11-25 20:00 UTC", "ambiguous date"),
             ("26.11.25 20:00 UTC", "ambiguous date"),
-            ("13/13/2026 9:00 UTC", "no such day"),
-            ("2026-02-30 9:00 UTC", "no such day"),
-            ("2026-11-10 25:00 UTC", "no such day"),
-            ("1970-01-01 0:00 +01:00", "out of range"),
+            ("13/13/2026 9:00 UTC", "is not a valid date"),
+            ("2026-02-30 9:00 UTC", "is not a valid date"),
+            ("2026-11-10 25:00 UTC", "is not a valid date"),
+            ("1970-01-01 0:00 +01:00", "is not a valid date"),
         ] {
             let error = format!("{:#}", read(text).unwrap_err());
             assert!(error.contains(why) && error.contains(text), "{error}");
@@ -425,7 +380,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(feature = "formats")]
     fn a_named_zone_has_summer_time() {
         assert_eq!(read("2026-10-31 12:00 America/New_York").unwrap(), "2026-10-31T16:00:00Z");
         assert_eq!(read("2026-11-02 12:00 America/New_York").unwrap(), "2026-11-02T17:00:00Z");
@@ -434,7 +388,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(feature = "formats")]
     fn an_abbreviation_must_agree_with_the_given_zone() {
         let read = |text: &str, zone: &str| {
             let time = Written::parse(text).unwrap().time(&ORDERS, Some(&zone.parse().unwrap()));
