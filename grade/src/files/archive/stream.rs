@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 pub(crate) use labscan::work::NOT_REGULAR;
 
-use super::frames::{self, Frames, Open};
+use super::frames::Frames;
 use super::names::of_member;
 use super::tars::{self, BLOCK};
 
@@ -141,31 +141,18 @@ fn walk_any(mut file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> R
     let mut file = BufReader::new(file);
     match format {
         Format::Tar => tars::walk(&mut file, budget, visit),
-        Format::Gzip => decompress(&mut file, frames::GZIP, budget, visit),
+        Format::Zip => super::zips::walk(file, budget, visit),
+        Format::Gzip | Format::Bzip2 | Format::Xz | Format::Zstd => {
+            decompress(Frames::new(file, format).context(DAMAGED)?, budget, visit)
+        }
         Format::SevenZip | Format::Rar => {
             bail!("7z and RAR archives are not supported: use zip or tar")
         }
-        #[cfg(feature = "formats")]
-        Format::Bzip2 => decompress(&mut file, frames::BZIP2, budget, visit),
-        #[cfg(feature = "formats")]
-        Format::Xz => decompress(&mut file, frames::XZ, budget, visit),
-        #[cfg(feature = "formats")]
-        Format::Zstd => decompress(&mut file, frames::ZSTD, budget, visit),
-        #[cfg(feature = "formats")]
-        Format::Zip => super::zips::walk(file, budget, visit),
-        #[cfg(not(feature = "formats"))]
-        _ => bail!("to read this kind of archive, build grade with `--features formats`"),
     }
 }
 
 /// Walks a compressed file. It contains either a tar or a single file, such as an archive that was compressed twice.
-fn decompress(
-    file: &mut dyn BufRead,
-    open: Open,
-    budget: &Budget,
-    visit: &mut Visit,
-) -> Result<()> {
-    let mut frames = Frames::new(file, open).context(DAMAGED)?;
+fn decompress(mut frames: impl Read, budget: &Budget, visit: &mut Visit) -> Result<()> {
     let head = head(&mut frames).context(DAMAGED)?;
     ensure!(!head.is_empty(), "{DAMAGED}: it is empty");
     let mut stream = head.as_slice().chain(frames);

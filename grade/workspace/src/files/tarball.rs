@@ -12,7 +12,7 @@ use flate2::write::GzEncoder;
 use super::Files;
 
 /// The maximum unpacked size of an archive, in bytes. A limit is needed because a small archive can expand enormously.
-pub const MAX_UNPACKED: u64 = 64 << 20;
+const MAX_UNPACKED: u64 = 64 << 20;
 
 /// Packs files in name order, without timestamps or owners.
 pub fn pack(files: &Files) -> Result<Vec<u8>> {
