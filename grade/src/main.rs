@@ -4,9 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-#[cfg(feature = "formats")]
-use grade::commands::package;
-use grade::commands::{diff, doctor, handout, luck, merge, run, similar, term};
+use grade::commands::{diff, doctor, handout, luck, merge, package, run, similar, term};
 #[cfg(unix)]
 use grade::sandbox;
 use lablearn::learn;
@@ -29,7 +27,6 @@ enum Command {
     #[command(flatten)]
     Student(Student),
     Handout(handout::Options),
-    #[cfg(feature = "formats")]
     Package(package::Options),
     Run(Box<run::Options>),
     Term(term::Options),
@@ -50,7 +47,6 @@ fn main() -> ExitCode {
         Command::Student(Student::Merge(options)) => merge::run(&options),
         Command::Student(command) => command.run(&root),
         Command::Handout(options) => handout::run(&options, &root),
-        #[cfg(feature = "formats")]
         Command::Package(options) => package::run(options, &root),
         Command::Run(options) => run::run(&options, &root),
         Command::Term(options) => term::run(&options, &root),

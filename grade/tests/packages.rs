@@ -48,13 +48,11 @@ impl Course {
         let main = format!(
             "use std::os::unix::process::CommandExt as _;
             fn main() {{ panic!(\"{{}}\", std::process::Command::new({real:?}).args(std::env::args().skip(1)).exec()) }}
-            #[cfg(not(feature = \"formats\"))]
-            compile_error!(\"it would refuse most kinds of archives\");
             use adler2 as _;"
         );
-        // As in the real one, students get neither the feature nor the crate that it needs.
+        // As in the real one, students do not get the crates that only the grader needs.
         let manifest = "[package]\nname = 'grade'\nedition = '2024'\n# hidden: from here\n\
-            [features]\nformats = ['dep:adler2']\n[dependencies]\nadler2 = { version = '2', optional = true }\n\
+            [dependencies]\nadler2 = '2'\n\
             # hidden: to here\n";
         let hidden =
             "\n// hidden: from here\n#[path = \"../hidden/x.rs\"]\nmod x;\n// hidden: to here\n";

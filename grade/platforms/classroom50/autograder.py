@@ -27,7 +27,6 @@ def grade(checkout: Path, work: Path) -> int:
     workspace.mkdir()
     subprocess.run(["tar", "-xzf", here / "workspace.tar.gz"], cwd=workspace, check=True)
     build = ["cargo", "build", "--quiet", "--locked", "-p", "grade", "--target-dir", "../grader"]
-    build += ["--features", "formats"]
     subprocess.run(build, cwd=workspace, check=True)
 
     (work / "secret").write_text(options["secret"])

@@ -38,7 +38,7 @@ mkdir -p "$root/results"
 chmod -R o= "$root/source" "$root/results"
 
 cd "$root/source/workspace"
-CARGO_TARGET_DIR=$root/grader cargo build --quiet --locked --release -p grade --features formats
+CARGO_TARGET_DIR=$root/grader cargo build --quiet --locked --release -p grade
 # Grading the hand-out builds everything that submissions share.
 "$root/grader/release/grade" run "$root/source/workspace" --root "$root/source/workspace" \
     --build "$root/build" --out "$root/warm" --tests "$(cat "$root/source/first-part")"

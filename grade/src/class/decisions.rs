@@ -9,19 +9,21 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use csv::WriterBuilder;
+use encoding_rs::Encoding;
 
 use super::cells::{self, Row};
 use super::entry::Entry;
 use super::finding::Owner;
+use super::gradebook::Gradebook;
 use super::item::{file_name, stem};
 use super::owners::Owners;
 use super::people::Person;
-use super::reserved::{GRADEBOOK, MATCHES};
+use super::reserved::MATCHES;
 use super::spreadsheet::{self, harmless};
 use super::table::{self, SEPARATORS};
 use crate::files::ledger::Ledger;
 use crate::files::replace_text;
-use crate::files::text::{excerpt, key, normalized};
+use crate::files::text::{self, excerpt, key, normalized};
 use crate::maps::grouped;
 
 const COLUMNS: [&str; 3] = ["file", "suggestion", "decision"];
@@ -64,13 +66,18 @@ struct Line {
 
 impl Decisions {
     /// Reads the table in an output folder, or returns an empty one.
-    pub(crate) fn read(folder: Option<&Path>) -> Result<Decisions> {
+    pub(crate) fn read(
+        folder: Option<&Path>,
+        encoding: Option<&'static Encoding>,
+    ) -> Result<Decisions> {
         let Some(folder) = folder.filter(|folder| has_table(folder)) else {
             return Decisions::parse(MATCHES.to_owned(), HEADER.join(",") + "\n", true);
         };
         let name = folder.join(MATCHES).display().to_string();
         let is_ours = !Ledger::new(folder).is_theirs(MATCHES)?;
-        Decisions::parse(name.clone(), read_text(folder)?, is_ours).context(name)
+        let text = spreadsheet::read(&folder.join(MATCHES), encoding);
+        let text = text.or_else(|error| as_recorded(folder).ok_or(error))?;
+        Decisions::parse(name.clone(), text, is_ours).context(name)
     }
 
     fn parse(name: String, text: String, is_ours: bool) -> Result<Decisions> {
@@ -114,7 +121,7 @@ impl Decisions {
     /// A decision that fits no single file may be meant for one with a similar name, so all of those wait.
     pub(super) fn bind(mut self, files: &[Entry]) -> Result<Decisions> {
         if self.is_generated {
-            return Decisions::read(None);
+            return Decisions::read(None, None);
         }
         let names =
             |it: &Entry| [&it.author, &it.name, &file_name(&it.path)].map(|name| gist(name));
@@ -213,12 +220,12 @@ impl Decisions {
         Ok(())
     }
 
-    /// Writes the table to an output folder, unless it is there already.
+    /// Writes the table to an output folder, unless it is there already. A table in another encoding becomes UTF-8.
     pub(crate) fn save(&self, folder: &Path) -> Result<()> {
         let (file, text) = (folder.join(MATCHES), self.text.replace('\n', "\r\n"));
         if self.is_generated {
             Ledger::new(folder).write(MATCHES, spreadsheet::with_mark(&text))
-        } else if has_table(folder) && read_text(folder)? == self.text {
+        } else if spreadsheet::read(&file, None).is_ok_and(|saved| saved == self.text) {
             Ok(())
         } else {
             replace_text(&file, &spreadsheet::with_mark(&text))
@@ -226,10 +233,17 @@ impl Decisions {
     }
 }
 
-/// Reads the table. It may be too short for guessing its encoding, but the gradebook has the same names.
-fn read_text(folder: &Path) -> Result<String> {
-    let known = std::fs::read_to_string(folder.join(GRADEBOOK)).unwrap_or_default();
-    spreadsheet::read(&folder.join(MATCHES), &known)
+/// Reads a table that release 2027.5 or earlier has accepted in a legacy encoding, without recording which. Returns
+/// `None` unless the text has exactly the rows that the gradebook has recorded.
+fn as_recorded(folder: &Path) -> Option<String> {
+    const LEGACY: &str = "gbk big5 sjis euc-kr euc-jp cp1252 cp1250 cp1251 cp1253 cp1254 cp1255 \
+                          cp1256 cp1257 cp1258 windows-874 latin2 koi8-u cp866 utf-16le utf-16be";
+    let recorded = Gradebook::read(folder).ok()?.guesses.rows;
+    let bytes = text::bytes(&folder.join(MATCHES)).ok()?;
+    let decode = |label: &str| spreadsheet::decode(&bytes, Encoding::for_label(label.as_bytes()));
+    LEGACY.split(' ').filter_map(decode).find(|text| {
+        Decisions::parse(String::new(), text.clone(), false).is_ok_and(|it| it.rows() == recorded)
+    })
 }
 
 /// Returns a row's suggestion and decision, however a spreadsheet has saved them, or `None` if it has no decision.

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use encoding_rs::mem::decode_latin1;
 
 use crate::files::archive::stream::without_ending;
-use crate::files::text;
 
 pub(super) const GRADESCOPE_INDEX: &str = "submission_metadata.yml";
 
@@ -67,8 +67,10 @@ pub(super) fn children(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
+/// Returns a file's name. One that is not UTF-8 gets a character for each byte, so that distinct names stay distinct.
 pub(super) fn file_name(path: &Path) -> String {
-    text::decode(path.file_name().unwrap_or_default().as_encoded_bytes()).text
+    let name = path.file_name().unwrap_or_default();
+    name.to_str().map_or_else(|| decode_latin1(name.as_encoded_bytes()).into(), str::to_owned)
 }
 
 pub(super) fn stem(path: &Path) -> String {

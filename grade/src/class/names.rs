@@ -115,7 +115,16 @@ pub(super) fn entries(
             add_labels(own);
         }
     }
-    Ok(by_student.into_values().flatten().map(|it| Entry { base: it.name.clone(), ..it }).collect())
+    let entries = by_student.into_values().flatten();
+    Ok(entries.map(|it| Entry { name: fitted(&it.name), base: fitted(&it.name), ..it }).collect())
+}
+
+/// Shortens a name that is too long for a results folder. File systems allow 255 bytes, and `~2` may be appended.
+fn fitted(name: &str) -> String {
+    if name.len() <= 250 {
+        return name.to_owned();
+    }
+    format!("{}-{}", &name[..name.floor_char_boundary(160)], hash::of_parts([name.as_bytes()]))
 }
 
 /// Leaves out uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
+use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 
 use super::platforms::Platform;
@@ -23,6 +24,11 @@ pub(crate) struct Tables {
     /// `time` columns.
     #[arg(long)]
     pub(super) times: Option<PathBuf>,
+    /// The encoding, such as windows-1252 or gbk, of tables that are not UTF-8 and have no byte
+    /// order mark. Applies to --roster, --times and matches.csv.
+    #[arg(long, value_parser = encoding)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) encoding: Option<&'static Encoding>,
     /// The time zone, such as `America/New_York`, UTC or -05:00, for timestamps that lack one.
     /// Applies to both tables and file names.
     #[arg(long, allow_hyphen_values = true)]
@@ -48,6 +54,11 @@ pub(crate) struct Tables {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) earlier: Option<PathBuf>,
+}
+
+fn encoding(label: &str) -> Result<&'static Encoding> {
+    Encoding::for_label_no_replacement(label.as_bytes())
+        .context("expected an encoding such as windows-1252, windows-1251, gbk, big5 or shift_jis")
 }
 
 impl Tables {

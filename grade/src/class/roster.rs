@@ -12,6 +12,7 @@ use super::options::Tables;
 use super::people::{self, Person};
 use super::platforms::{self, Platform};
 use super::sheet::Students;
+use super::spreadsheet;
 use super::table::{self, Row, Table};
 use crate::files::text;
 use crate::maps::grouped;
@@ -25,7 +26,8 @@ pub(super) struct Roster {
 
 pub(super) fn read(file: &Path, options: &Tables) -> Result<Table> {
     let known = [&people::columns()[..], &claims::COLUMNS, &[Column::ExtraDays]].concat();
-    platforms::table(file, &text::read(file)?, &known, options.assignment.as_deref())
+    let text = spreadsheet::read(file, options.encoding)?;
+    platforms::table(file, &text, &known, options.assignment.as_deref())
 }
 
 impl Roster {

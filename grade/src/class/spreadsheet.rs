@@ -1,11 +1,13 @@
-//! Helpers for writing CSV files that spreadsheet programs will not misinterpret.
+//! Decodes the tables that spreadsheet programs save, and writes CSV files that they will not misinterpret.
 
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use csv::{Terminator, Writer, WriterBuilder};
+use encoding_rs::{Encoding, UTF_8};
 
 use super::grade::rounded;
+use crate::files::text;
 
 pub(crate) fn writer() -> Writer<Vec<u8>> {
     WriterBuilder::new().terminator(Terminator::CRLF).from_writer(Vec::new())
@@ -42,26 +44,23 @@ pub(crate) fn harmless(field: &str) -> String {
     escaped
 }
 
-/// Reads a table that a spreadsheet has saved. If it is not Unicode, the encoding in which most of its words occur in
-/// `known` takes precedence over the guess.
-#[cfg_attr(not(feature = "formats"), expect(unused_variables, reason = "no encoding is known"))]
-pub(super) fn read(file: &Path, known: &str) -> Result<String> {
-    let guessed = crate::files::text::read(file)?;
-    #[cfg(feature = "formats")]
-    if let Err(bytes) = String::from_utf8(std::fs::read(file)?) {
-        let labels = "cp1252 cp1250 cp1251 cp1253 cp1254 cp1257 cp1258 gbk big5 sjis euc-kr";
-        let all = labels.split(' ').filter_map(|it| encoding_rs::Encoding::for_label(it.as_ref()));
-        let hits = |text: &str| {
-            let words = text.split(|c: char| c.is_ascii() && !c.is_ascii_alphabetic());
-            words.filter(|word| !word.is_ascii() && known.contains(word)).count()
-        };
-        let best = all.rev().map(|it| it.decode(bytes.as_bytes())).max_by_key(|it| hits(&it.0));
-        if let Some((text, encoding, _)) = best.filter(|best| hits(&best.0) > hits(&guessed)) {
-            eprintln!("{}: its names are in {}; using that", file.display(), encoding.name());
-            return Ok(text.replace("\r\n", "\n").replace('\r', "\n"));
-        }
-    }
-    Ok(guessed)
+/// Reads a table that is UTF-8, has a byte order mark, or is in the `named` encoding.
+pub(super) fn read(file: &Path, named: Option<&'static Encoding>) -> Result<String> {
+    decode(&text::bytes(file)?, named).with_context(|| {
+        format!(
+            "{} is not {} text; save it as \"CSV UTF-8\", or pass its encoding to `grade run`, as in \
+             --encoding windows-1252 or --encoding gbk",
+            file.display(),
+            named.unwrap_or(UTF_8).name()
+        )
+    })
+}
+
+pub(super) fn decode(bytes: &[u8], named: Option<&'static Encoding>) -> Option<String> {
+    // A platform's UTF-8 export may come with a table that staff have saved in the named encoding.
+    let encoding = named.filter(|_| text::as_utf8(bytes).is_none()).unwrap_or(UTF_8);
+    let (text, _, is_malformed) = encoding.decode(bytes);
+    (!is_malformed && !text.contains('\0')).then(|| text::tidied(&text))
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ pub mod doctor;
 pub mod handout;
 pub mod luck;
 pub mod merge;
-#[cfg(feature = "formats")]
 pub mod package;
 pub mod run;
 pub mod similar;

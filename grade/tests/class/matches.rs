@@ -44,7 +44,12 @@ fn the_table_is_read_however_a_spreadsheet_saves_it() {
         assert_eq!(settled(&table), expected, "{table}");
     }
     assert_eq!(
-        settled(TABLE.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()),
+        settled(
+            format!("\u{feff}{TABLE}")
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes)
+                .collect::<Vec<_>>()
+        ),
         expected
     );
 }

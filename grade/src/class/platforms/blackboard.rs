@@ -16,7 +16,6 @@ use crate::class::entry::{Account, Attempt};
 use crate::class::item::Item;
 use crate::class::sheet::{Assignment, BLACKBOARD, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
-use crate::files::text;
 
 /// The word before the timestamp, in each language. Accepting any word would misread names that staff have chosen.
 const MARKS: [&str; 8] =
@@ -135,9 +134,11 @@ fn receipt(item: &Item, Name { owner, mark, stamp, .. }: &Name) -> Option<Receip
     let file = File::open(item.path.with_file_name(format!("{owner}_{mark}_{stamp}.txt"))).ok()?;
     let mut head = Vec::new();
     file.take(4096).read_to_end(&mut head).ok()?;
-    let first = text::decode(head.split(|byte| *byte == b'\n').next()?).text;
-    let first = first.replace('：', ":").replace('（', "(").replace('）', ")");
+    let text = encoding_rs::UTF_8.decode(&head).0;
+    let first = text.lines().next()?.replace('：', ":").replace('（', "(").replace('）', ")");
     let (name, username) = first.split_once(':')?.1.trim().strip_suffix(')')?.rsplit_once('(')?;
+    // A name in another encoding is unreadable, but the username is enough.
+    let name = if name.contains(char::REPLACEMENT_CHARACTER) { username } else { name };
     let receipt = Receipt { name: name.trim().to_owned(), username: username.to_owned() };
     owner.ends_with(&format!("_{username}")).then_some(receipt)
 }

@@ -173,7 +173,6 @@ fn a_refusal_says_what_to_export() {
 }
 
 #[test]
-#[cfg(feature = "formats")]
 fn late_days_follow_daylight_saving_time() {
     let days = |due: &str, grace, at: &str| {
         let [due, at] = [due, at].map(|time| format!("2026-{time} America/New_York"));

@@ -223,10 +223,27 @@ fn a_resubmission_does_not_leave_a_note_behind() {
     let course = Course::new();
     let out = course.0.path().join("out");
     course.grade("101,Al", &["101_v1"]);
-    workspace::write(&[("101_v1/feedback/note.txt".to_owned(), vec![1])].into(), &out).unwrap();
+    let add = |name: &str| {
+        let path = out.join("101_v1/feedback").join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, "text").unwrap();
+    };
+    let history = fs::read(out.join("history.json")).unwrap();
+    let resubmit = || {
+        let guarded = course.run("101,Al", &["101_v1", "101_v2"]).guard_notes(&out);
+        fs::write(out.join("history.json"), &history).unwrap();
+        guarded
+    };
+    let litter = "report.txt~ #report.txt# .report.txt.swp report.txt.bak ~$note.docx Thumbs.db \
+                  Desktop.ini .vscode/settings.json report.txt.old";
+    litter.split(' ').for_each(add);
+    resubmit().unwrap();
+
+    let notes = ["note.txt", "raft_3A.a-0x5eed.md"];
+    notes.into_iter().for_each(add);
     course.run("101,Al", &["101_v1"]).guard_notes(&out).unwrap();
-    let error = course.run("101,Al", &["101_v1", "101_v2"]).guard_notes(&out).unwrap_err();
-    assert!(error.to_string().contains("note.txt"), "{error}");
+    let error = resubmit().unwrap_err().to_string();
+    assert!(notes.iter().all(|note| error.contains(note)), "{error}");
 }
 
 #[test]
@@ -352,21 +369,23 @@ fn a_row_says_why_it_waits_and_only_risky_matches_are_inferred() {
 }
 
 #[test]
-fn a_short_table_is_read_in_the_encoding_of_the_rosters_names() {
+fn stored_decisions_open_in_a_legacy_encoding_but_new_ones_need_its_name() {
     for (name, label) in [("Inés Ibáñez", "cp1252"), ("Ewa Koń", "cp1250"), ("王伟", "gbk")] {
         let (course, encoding) = (Course::new(), encoding_rs::Encoding::for_label(label.as_ref()));
-        let (out, table) =
-            (course.0.path().join("out"), format!("file,suggestion,decision\nx,,{name}"));
-        fs::write(out.join("gradebook.json"), json!({"roster": {name: 0}}).to_string()).unwrap();
-        fs::write(out.join("matches.csv"), encoding.unwrap().encode(&table).0).unwrap();
-        assert!(
-            course
-                .run(&format!("101,{name}"), &["x", "y"])
-                .entries
-                .iter()
-                .any(|it| it.student == name)
-        );
-        assert!(fs::read_to_string(out.join("matches.csv")).unwrap().contains(name));
+        let (out, roster) = (course.0.path().join("out"), format!("101,{name}"));
+        let (file, table) =
+            (out.join("matches.csv"), format!("file,suggestion,decision\nx,,{name}"));
+        let legacy = encoding.unwrap().encode(&table).0;
+        fs::write(&file, &legacy).unwrap();
+        let error = Decisions::read(Some(&out), None).unwrap_err().to_string();
+        assert!(error.contains("matches.csv is not UTF-8"), "{error}");
+        Decisions::read(Some(&out), encoding).unwrap().save(&out).unwrap();
+        assert_eq!(course.grade(&roster, &["x"]).entries[0].student, name);
+
+        // This is how earlier releases left the table.
+        fs::write(&file, &legacy).unwrap();
+        assert_eq!(course.run(&roster, &["x"]).entries[0].student, name);
+        assert!(fs::read_to_string(&file).unwrap().contains(name));
     }
 }
 

@@ -97,16 +97,53 @@ fn a_roster_is_read_however_it_was_saved() {
     ] {
         assert_eq!(read(&CANVAS, roster, TIMES), CLEAN, "{roster}");
     }
-    let utf16: Vec<u8> = ROSTER.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf16: Vec<u8> =
+        format!("\u{feff}{ROSTER}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(read(&CANVAS, utf16, TIMES), CLEAN);
 }
 
 #[test]
-#[cfg(feature = "formats")]
-fn names_match_in_any_encoding() {
-    assert_eq!(read(&["Zoe\u{308}.zip"], b"student\nZo\xeb\n", ""), "Zoë +0 Zoe\u{308}");
-    let roster = encoding_rs::GBK.encode("学号,姓名,延期天数\n2301,王小明,1\n2302,李华,0\n").0;
-    assert_eq!(read(&["王小明.zip", "2302.zip"], roster, ""), "李华 +0 2302; 王小明 +1 王小明");
+fn a_table_is_unicode_or_in_the_named_encoding() {
+    let (files, roster) = (["李娜.zip", "2302.zip"], "学号,姓名\n2301,李娜\n2302,李华\n");
+    let gbk = encoding_rs::GBK.encode(roster).0;
+    let utf16: Vec<u8> = ROSTER.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for table in [&*gbk, &utf16, b"\xef\xbb\xbfstudent\nZo\xeb\n"] {
+        let said = read(&files, table, "");
+        assert!(said.starts_with("roster is not UTF-8 text; save it as \"CSV UTF-8\""), "{said}");
+        assert!(said.contains("--encoding"), "{said}");
+    }
+    // The table of times stays UTF-8.
+    let times = "姓名,时间\n李娜,2026-11-25T20:00Z\n李华,2026-11-26T20:00Z\n";
+    let tables = Tables { encoding: Some(encoding_rs::GBK), ..Tables::default() };
+    let entries = class(&files, gbk, times, tables).unwrap().entries;
+    let found: Vec<_> = entries.iter().map(|it| (&*it.student, it.time.unwrap())).collect();
+    assert_eq!(found, [("李华", time("2026-11-26T20:00Z")), ("李娜", time("2026-11-25T20:00Z"))]);
+}
+
+#[test]
+fn a_name_matches_however_its_accents_are_composed() {
+    assert_eq!(read(&["Zoe\u{308}.zip"], "student\nZoë\n", ""), "Zoë +0 Zoe\u{308}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn names_and_receipts_in_other_encodings_are_accepted() {
+    use std::os::unix::ffi::OsStrExt as _;
+
+    let folder = tempfile::tempdir().unwrap();
+    let names = |files: &[&[u8]]| {
+        let path = |name: &&[u8]| folder.path().join(std::ffi::OsStr::from_bytes(name));
+        let paths: Vec<_> = files.iter().map(path).collect();
+        paths.iter().try_for_each(|path| fs::write(path, b"Name: Zo\xeb (z_b)\n")).unwrap();
+        Vec::from_iter(find(&paths, None, None).unwrap().entries.into_iter().map(|it| it.name))
+    };
+    let [long, longer] = [200, 202].map(|bytes| [&vec![0xc0; bytes][..], b".zip"].concat());
+    for name in names(&[b"\xc0\xee.zip", b"\xc4\xc8.zip", &long, &longer]) {
+        fs::create_dir(folder.path().join(name)).unwrap();
+    }
+    let attempt = "Lab_z_b_attempt_2026-11-25-20-00-00";
+    let [receipt, upload] = [".txt", "_lab.zip"].map(|ending| format!("{attempt}{ending}"));
+    assert_eq!(names(&[receipt.as_bytes(), upload.as_bytes()]), ["z_b"]);
 }
 
 #[test]
@@ -167,7 +204,7 @@ fn times_that_could_be_misread_are_refused() {
             "row 3, column `time`: `01/12/2026 09:00:00Z` is an ambiguous date",
         ),
         ("09:00:00Z", "09:00:00", "row 3, column `time`: `2026-12-01T09:00:00` has no time zone"),
-        ("T09:00:00Z", "", "row 3, column `time`: `2026-12-01` is not a date with a time of day"),
+        ("T09:00:00Z", "", "row 3, column `time`: `2026-12-01` is not a valid date with a time"),
         (",time", ",tiem", "row 1: unknown column `tiem` (did you mean `time`?)"),
         (",time", ",when", "row 1: missing `time` column"),
     ] {

@@ -18,7 +18,7 @@ use crate::print::print;
 /// Reads the assignments from the staff's `grade.toml`.
 pub(super) fn read(staff: &Files) -> Result<Course> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Course::default()) };
-    let policy = text::decode(policy).text;
+    let policy = text::decode(policy).context("grade.toml")?;
     // Validate all of `grade.toml`, not just the assignments. Otherwise, a misspelled or misplaced `supplied` key would
     // go unnoticed until the first grading run.
     Policy::parse(&policy).context("grade.toml")?;
@@ -29,7 +29,7 @@ pub(super) fn read(staff: &Files) -> Result<Course> {
 /// removes later.
 pub(super) fn rubric(staff: &Files, labs: &Labs) -> Result<Rubric> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Rubric::default()) };
-    let policy = text::decode(policy).text;
+    let policy = text::decode(policy).context("grade.toml")?;
     let mut rubric = Policy::parse(&policy).context("grade.toml")?.rubric();
     // The `labs` setting in `grade.toml` lists the labs that the course grades. Without that setting, mark no lab as
     // ungraded.

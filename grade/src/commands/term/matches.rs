@@ -23,7 +23,8 @@ pub(super) fn apply(
     labs: &Labs,
     accepts: bool,
 ) -> Result<()> {
-    let table = Decisions::read(Some(folder))?.rows();
+    let encoding = settings.inputs.as_ref().and_then(|inputs| inputs.tables.encoding);
+    let table = Decisions::read(Some(folder), encoding)?.rows();
     let Guesses { rows, waiting, .. } = &book.guesses;
     if book.roster.is_empty() || table == *rows && (!accepts || waiting.is_empty()) {
         return Ok(());

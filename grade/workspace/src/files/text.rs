@@ -1,4 +1,4 @@
-//! Reads user-supplied text files, whatever their encoding and line endings.
+//! Reads and normalizes user-supplied text.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -14,14 +14,32 @@ pub const MAX_BYTES: usize = 16 << 20;
 /// The maximum number of characters of user input to quote in a message.
 const EXCERPT: usize = 100;
 
-pub struct Decoded {
-    pub text: String,
-    /// The name of the encoding, if it had to be guessed.
-    pub guess: Option<&'static str>,
+/// Reads a settings file, such as `grade.toml`. The result is [`tidied`].
+pub fn read(file: &Path) -> Result<String> {
+    decode(&bytes(file)?).with_context(|| file.display().to_string())
 }
 
-/// Reads a text file, normalizing line endings to `\n` and blanking out Markdown code fence lines.
-pub fn read(file: &Path) -> Result<String> {
+/// Decodes a settings file, which is UTF-8 or has a byte order mark. The result is [`tidied`].
+pub fn decode(bytes: &[u8]) -> Result<String> {
+    // Students' commands read settings too, and should not have to build `encoding_rs`.
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit))).ok()
+    };
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => as_utf8(bytes).map(str::to_owned),
+    };
+    Ok(tidied(&text.context("the file is not UTF-8; save it as UTF-8")?))
+}
+
+/// Returns the text if it is UTF-8. UTF-16 without a byte order mark can pass for UTF-8, but then has zeros.
+pub fn as_utf8(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
+}
+
+/// Reads a text file without decoding it.
+pub fn bytes(file: &Path) -> Result<Vec<u8>> {
     let name = file.display();
     let mut bytes = Vec::new();
     // Limit the read itself, because the size of a pipe is not known in advance.
@@ -34,19 +52,19 @@ pub fn read(file: &Path) -> Result<String> {
     );
     let is_office = bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0");
     ensure!(!is_office, "{name} is a workbook or office document; save it as CSV or plain text");
-    let Decoded { mut text, guess } = decode(&bytes);
-    if let Some(guess) = guess {
-        eprintln!("{name} is not UTF-8; reading it as {guess}");
-    }
-    drop(bytes);
+    Ok(bytes)
+}
+
+/// Normalizes line endings to `\n`, blanks out Markdown code fences, and removes byte order marks, which concatenated
+/// files also have in the middle.
+pub fn tidied(text: &str) -> String {
+    let mut text = text.replace('\u{feff}', "");
     for end in ["\r\r\n", "\r\n", "\r"] {
         text = text.replace(end, "\n");
     }
-    if text.contains("```") {
-        let lines = text.split_inclusive('\n');
-        text = lines.map(|line| if line.starts_with("```") { "\n" } else { line }).collect();
-    }
-    Ok(text)
+    text.split_inclusive('\n')
+        .map(|line| if line.starts_with("```") { "\n" } else { line })
+        .collect()
 }
 
 /// Truncates `text` for quoting in a message.
@@ -72,45 +90,10 @@ pub fn clip(text: &str, longest: usize, mark: &str) -> String {
     }
 }
 
-/// Decodes text. Recognizes UTF-8 and UTF-16, with or without a byte order mark, and otherwise guesses the encoding.
-pub fn decode(bytes: &[u8]) -> Decoded {
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    };
-    let text = match (bytes, str::from_utf8(bytes)) {
-        ([0xff, 0xfe, ..] | [1..=0xff, 0, ..], _) => utf16(u16::from_le_bytes),
-        ([0xfe, 0xff, ..] | [0, 1..=0xff, ..], _) => utf16(u16::from_be_bytes),
-        (_, Ok(text)) => text.to_owned(),
-        ([0xef, 0xbb, 0xbf, ..], _) => String::from_utf8_lossy(bytes).into_owned(),
-        _ => return guessed(bytes),
-    };
-    // Concatenated files can also have byte order marks in the middle.
-    Decoded { text: text.replace('\u{feff}', ""), guess: None }
-}
-
-#[cfg(feature = "formats")]
-fn guessed(bytes: &[u8]) -> Decoded {
-    use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-
-    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-    // Stop 64 KiB after the first non-ASCII byte: more input takes seconds and does not improve the guess.
-    let start = encoding_rs::Encoding::ascii_valid_up_to(bytes);
-    let end = bytes.len().min(start + (1 << 16));
-    detector.feed(&bytes[..end], end == bytes.len());
-    let encoding: &encoding_rs::Encoding = detector.guess(None, Utf8Detection::Deny);
-    Decoded { text: encoding.decode(bytes).0.into_owned(), guess: Some(encoding.name()) }
-}
-
-#[cfg(not(feature = "formats"))]
-fn guessed(bytes: &[u8]) -> Decoded {
-    Decoded { text: bytes.iter().copied().map(char::from).collect(), guess: Some("ISO-8859-1") }
-}
-
 /// Applies NFKC normalization. This replaces full-width letters, no-break spaces and the like with their plain forms,
 /// and composes accented letters, which macOS decomposes in file names.
 pub fn normalized(text: &str) -> String {
-    #[cfg(feature = "formats")]
+    #[cfg(feature = "unicode")]
     if !text.is_ascii() {
         return unicode_normalization::UnicodeNormalization::nfkc(text).collect();
     }
