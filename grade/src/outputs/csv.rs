@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 
+use super::details::AllDetails;
 use crate::class::gradebook::{Gradebook, StudentScore};
 use crate::class::sheet::Sheet;
 use crate::class::spreadsheet::{harmless, number, text, writer};
@@ -35,7 +36,11 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
 }
 
 /// Formats `students.csv`, which has a line for each student.
-pub(crate) fn students(book: &Gradebook, standings: &[StudentScore]) -> Result<String> {
+pub(crate) fn students(
+    book: &Gradebook,
+    standings: &[StudentScore],
+    details: &AllDetails,
+) -> Result<String> {
     let mut writer = writer();
     writer.write_record([
         "student",
@@ -47,6 +52,8 @@ pub(crate) fn students(book: &Gradebook, standings: &[StudentScore]) -> Result<S
         "notes",
     ])?;
     for StudentScore { student, row, days_late, score, notes } in standings {
+        let mut notes: Vec<&str> = notes.iter().map(|note| note.text()).collect();
+        notes.extend(row.and_then(|row| details.get(&row.submission)?.uncompiled.as_deref()));
         writer.write_record([
             harmless(student),
             number(*score),
@@ -54,7 +61,7 @@ pub(crate) fn students(book: &Gradebook, standings: &[StudentScore]) -> Result<S
             harmless(row.map_or("", |row| &row.submission)),
             number(row.and_then(|row| book.score(row))),
             days_late.to_string(),
-            notes.iter().map(|note| note.text()).collect::<Vec<_>>().join("; "),
+            notes.join("; "),
         ])?;
     }
     text(writer)

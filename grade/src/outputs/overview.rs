@@ -76,7 +76,7 @@ const MINOR: [(Note, &str); 14] = [
 
 pub(crate) struct Overview<'a> {
     pub(crate) book: &'a Gradebook,
-    details: &'a AllDetails,
+    pub(super) details: &'a AllDetails,
     pub(crate) standings: Vec<StudentScore<'a>>,
     /// The tests that at least one submission fails, lowest pass rate first.
     pub(crate) rates: Vec<Rate>,

@@ -466,7 +466,7 @@ const grading = {
   },
   async "a timeline is a click away"(tab, name) {
     await tab.goto(pathToFileURL(join(folder, name)).href);
-    await tab.locator("tr", { hasText: "#1" }).locator(".timelines a").first().click();
+    await tab.locator("tr", { hasText: "#1" }).locator(".failed a").first().click();
     await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes");
     await tab.goBack();
   },

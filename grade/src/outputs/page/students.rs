@@ -18,7 +18,11 @@ use crate::outputs::overview::{Overview, step};
 /// The maximum number of parts that get a column each. With more parts, the table has one column per crate instead.
 const PARTS: usize = 12;
 
-const LEGEND: &str = "<p class=dim>Click a name to open its report. Submissions that do not count are indented. \
+/// A row initially names at most this many failed tests.
+const FAILED: usize = 3;
+
+const LEGEND: &str = "<p class=dim>Lowest score first. A name opens its report, and a linked test its timeline. \
+Submissions that do not count are indented. \
 <span class=part>Part scores exclude late penalties: <span class=some>some points lost</span>, \
 <span class=little>more than half lost</span>.</span></p>\n";
 
@@ -48,11 +52,14 @@ impl Page<'_> {
                 rounded(*most)
             )?;
         }
-        self.html.push_str("<th class=text>notes<th class=timelines>timelines<tbody>\n");
+        self.html.push_str("<th class=text>notes<th class=failed>failed tests<tbody>\n");
 
         let cases = concerns.iter().flat_map(|one| one.cases.iter().map(|case| (case, one.title)));
         let notes = grouped(cases.filter_map(|(it, title)| Some((&*it.row?.submission, title))));
-        let rows = book.rows_by_student();
+        let rows = self.rows.clone();
+        let mut standings = Vec::from_iter(standings);
+        let rank = |standing: &StudentScore| standing.score.unwrap_or(f64::INFINITY);
+        standings.sort_by(|a, b| rank(a).total_cmp(&rank(b)));
         for standing in standings {
             let StudentScore { student, row: counted, score, .. } = standing;
             write!(self.html, "<tr><th>{}<td><b>{}</b>", link(student, *counted), number(*score))?;
@@ -101,22 +108,32 @@ impl Page<'_> {
         Ok(())
     }
 
-    /// Writes the last two cells of a row: the notes and the timeline links.
+    /// Writes the last two cells of a row: the notes and the failed tests.
     fn notes(&mut self, row: Option<&Row>, days_late: u64, notes: &[&str]) -> fmt::Result {
         let late = (days_late > 0).then(|| text::counted(days_late, "day") + " late");
         let notes: Vec<String> = notes.iter().map(|note| escaped(note)).chain(late).collect();
-        write!(self.html, "<td class=text>{}<td class=timelines>", notes.join("; "))?;
-        if let Some(row) = row
-            && let Some(details) = self.overview.details(row)
-        {
-            for (n, failure) in &details.failures {
-                let Some(file) = &failure.timeline else { continue };
-                let About { test, part, .. } = &self.overview.book.tests[*n].about;
-                let label = format!("{part} {}", test.rsplit("::").next().unwrap_or(test));
-                let (test, link) = (escaped(test), feedback(&label, row, file));
-                write!(self.html, r#"<span title="{test}">{link}</span> "#)?;
-            }
+        write!(self.html, "<td class=text>{}<td class=failed>", notes.join("; "))?;
+        let failed = row.map(|row| self.failed_tests(row)).unwrap_or_default();
+        let (first, others) = failed.split_at(failed.len().min(FAILED));
+        self.html.push_str(&first.concat());
+        if !others.is_empty() {
+            let (count, others) = (others.len(), others.concat());
+            write!(self.html, "<details><summary>{count} more</summary>{others}</details>")?;
         }
         writeln!(self.html)
+    }
+
+    /// Renders the name of each test that a submission failed, linked to the timeline if there is one.
+    fn failed_tests(&self, row: &Row) -> Vec<String> {
+        let tests = &self.overview.book.tests;
+        let render = |n: usize| {
+            let About { test, part, .. } = &tests[n].about;
+            let label = format!("{part} {}", test.rsplit("::").next().unwrap_or(test));
+            let failure = self.overview.details(row).and_then(|details| details.failures.get(&n));
+            let timeline = failure.and_then(|failure| failure.timeline.as_ref());
+            let name = timeline.map_or_else(|| escaped(&label), |file| feedback(&label, row, file));
+            format!("<span>{name}</span> ")
+        };
+        (0..tests.len()).filter(|n| self.fails(row, *n)).map(render).collect()
     }
 }
