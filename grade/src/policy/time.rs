@@ -225,8 +225,8 @@ fn significant(word: &str) -> Option<&str> {
 fn readings(text: &str) -> Vec<(Order, Date)> {
     // jiff accepts a year of any length, and needs no space before it. It would read `3/3/26` as a day in 2003, and find
     // a day in `Nov 2026`.
-    let numbers =
-        Vec::from_iter(text.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()));
+    let numbers: Vec<&str> =
+        text.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()).collect();
     let has_year = |date: &Date| {
         let years = [date.year().to_string(), format!("{:02}", date.year() % 100)];
         let is_written = years.iter().any(|year| numbers.contains(&&**year));

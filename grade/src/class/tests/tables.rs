@@ -135,7 +135,7 @@ fn names_and_receipts_in_other_encodings_are_accepted() {
         let path = |name: &&[u8]| folder.path().join(std::ffi::OsStr::from_bytes(name));
         let paths: Vec<_> = files.iter().map(path).collect();
         paths.iter().try_for_each(|path| fs::write(path, b"Name: Zo\xeb (z_b)\n")).unwrap();
-        Vec::from_iter(find(&paths, None, None).unwrap().entries.into_iter().map(|it| it.name))
+        find(&paths, None, None).unwrap().entries.into_iter().map(|it| it.name).collect::<Vec<_>>()
     };
     let [long, longer] = [200, 202].map(|bytes| [&vec![0xc0; bytes][..], b".zip"].concat());
     for name in names(&[b"\xc0\xee.zip", b"\xc4\xc8.zip", &long, &longer]) {

@@ -23,7 +23,8 @@ pub fn read(file: &Path) -> Result<String> {
 pub fn decode(bytes: &[u8]) -> Result<String> {
     // Students' commands read settings too, and should not have to build `encoding_rs`.
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit))).ok()
+        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16(&units).ok()
     };
     let text = match bytes {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
