@@ -58,7 +58,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if !is_new {
         print(&changes.to_string());
     }
-    course::announce(&labs, &course::read(&staff)?);
+    course::announce(&labs);
     for name in &with_work {
         print(&format!("note: kept the existing work in {name}/src; do not publish it\n"));
     }
@@ -148,6 +148,9 @@ pub(super) fn files(root: &Path) -> Result<Files> {
 
 /// Generates the handout's files, and prints the result of the leak check.
 fn announced(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
+    if reader != Reader::Grader {
+        course::check_supplied(staff, labs)?;
+    }
     let Tree { files, secret_lines } = complete(staff, reader, labs)?;
     print(&format!("checked the handout against {secret_lines} secret lines: no leaks found\n"));
     Ok(files)

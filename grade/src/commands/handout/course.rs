@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::time::SystemTime;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use labscan::rubric::Rubric;
 
 use crate::files::Files;
@@ -12,6 +12,7 @@ use crate::files::text::{self, counted};
 use crate::labs::{Choice, Labs};
 use crate::policy::Policy;
 use crate::policy::course::{Assignment, Course, Rules};
+use crate::policy::late::Clock;
 use crate::policy::time::Time;
 use crate::print::print;
 
@@ -95,11 +96,38 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
     }
 }
 
+/// Fails if the handout would supply the solution to a lab that students can still hand in.
+///
+/// A lab is open until its last late day. If late work is accepted indefinitely, only the days without a penalty count.
+pub(super) fn check_supplied(staff: &Files, labs: &Labs) -> Result<()> {
+    let Some(policy) = staff.get("grade.toml") else { return Ok(()) };
+    let policy = text::decode(policy).context("grade.toml")?;
+    let (course, now) = (read(staff)?, Time(SystemTime::now()));
+    let (late, clock) = (Policy::parse(&policy)?.late, Clock::parse(&policy)?);
+    let is_open = |one: &Assignment| {
+        let slip_days = course.slip_days.min(one.rules.max_slip_days.unwrap_or(u64::MAX));
+        let days = one.rules.max_days_late.unwrap_or(one.rules.free_days.saturating_add(slip_days));
+        one.due.is_some_and(|due| one.clock().days(due, now) <= days)
+    };
+    let is_graded_now = late.is_some_and(|late| clock.days(late.due, now) <= late.free_days);
+    for name in labs.supplied() {
+        let lab = labs.writing(name)[0];
+        let mut of_lab = course.assignments.iter().filter(|one| one.labs.contains(&lab.name));
+        ensure!(
+            !(of_lab.any(is_open) || is_graded_now && super::labs(staff)?.is_chosen(lab)),
+            "supplying {name} would publish the solution to Lab {}, whose deadline or late days \
+             have not passed: until then, move {name} from `supplied` to `reference` in grade.toml",
+            lab.name
+        );
+    }
+    Ok(())
+}
+
 /// Tells the instructor which reference solutions the handout includes.
 ///
 /// Warns if publishing the handout could give away the solution to a graded lab. If some crates are supplied, also
 /// warns about any required crate from another lab that is not supplied. Students would have to write that crate too.
-pub(super) fn announce(labs: &Labs, course: &Course) {
+pub(super) fn announce(labs: &Labs) {
     let supplied = labs.supplied();
     for name in labs.needlessly_supplied() {
         print(&format!("{name} is not supplied, because no lab in this handout depends on it\n"));
@@ -110,19 +138,13 @@ pub(super) fn announce(labs: &Labs, course: &Course) {
             "{name} is supplied: the handout includes its reference solution from Lab {}\n",
             lab.name
         ));
-        if !labs.is_chosen(lab) {
-            continue;
+        if labs.is_chosen(lab) {
+            eprintln!(
+                "warning: students write {name} in Lab {}: publish this handout only when nobody \
+                 can still hand that lab in, even with an extension",
+                lab.name
+            );
         }
-        let of_lab = course.assignments.iter().filter(|one| one.labs.contains(&lab.name));
-        let last = of_lab.max_by_key(|one| one.due);
-        let is_ahead = last.and_then(|one| one.due) > Some(Time(SystemTime::now()));
-        let ahead = last.and_then(|one| one.due_as_written.as_ref()).filter(|_| is_ahead);
-        let when = ahead.map(|due| format!(" ({due}, not yet passed)")).unwrap_or_default();
-        eprintln!(
-            "warning: students write {name} in Lab {}: publish this handout only after that lab's \
-             deadline{when} and the last late day",
-            lab.name
-        );
     }
     if supplied.is_empty() {
         return;
