@@ -156,6 +156,7 @@ fn gradescope() {
     assert!(course.pack("--assignment=third", 2).contains("first"));
     let printed = course.pack("--assignment=first", 0);
     assert!(printed.contains("3 tests, 12 points: 3A 5, 3B 7"), "{printed}");
+    course.expect("test $(stat -c %a target/gradescope-first.zip) = 600", 0);
     let metadata = json!({ "created_at": "2026-11-25T12:00:00.000000-08:00", "assignment": {} });
     course.put(
         "autograder",
@@ -246,8 +247,14 @@ fn prairielearn() {
 fn classroom50() {
     let course = Course::new("classroom50");
     assert!(course.pack("--for=classroom50 --out=toy", 2).contains("is not empty"));
-    course.set_policy(&format!("supplied = ['raft']\n# {HIDDEN}\n{LATE}"));
-    course.pack("--for=classroom50 --tests=3A,3B --out=bundle", 0);
+    let pack_if_due_in = |year: &str, code| {
+        let late = LATE.replace("2026", year);
+        course.set_policy(&format!("supplied = ['raft']\n# {HIDDEN}\n{late}"));
+        course.pack("--for=classroom50 --tests=3A,3B --out=bundle", code)
+    };
+    assert!(pack_if_due_in("2199", 2).contains("would publish the solution"));
+    assert!(pack_if_due_in("2020", 0).contains("Classroom 50 publishes them"));
+    course.expect("test $(stat -c %a bundle) = 700", 0);
     let bundled = fs::read(course.0.join("bundle/workspace.tar.gz")).unwrap();
     let bundled = archive::unpack(&bundled).unwrap();
     assert!(!contains(&bundled, HIDDEN));

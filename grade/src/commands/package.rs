@@ -90,9 +90,13 @@ pub fn run(options: Options, root: &Path) -> Result<ExitCode> {
         }
         Platform::Classroom50 => classroom50::pack(&package, &out("classroom50", ""))?,
     }
+    let advice = match platform {
+        Platform::Classroom50 => {
+            "Classroom 50 publishes them, so get official grades from `grade run`"
+        }
+        Platform::Gradescope | Platform::Prairielearn => "keep it from students",
+    };
     let secret = &package.secret;
-    print(&format!(
-        "--secret {secret} rebuilds the package with the same seeds; keep it from students\n"
-    ));
+    print(&format!("--secret {secret} rebuilds the package with the same seeds; {advice}\n"));
     Ok(ExitCode::SUCCESS)
 }

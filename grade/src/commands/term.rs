@@ -36,6 +36,7 @@ use self::exceptions::Exceptions;
 use self::gradings::Graded;
 use crate::class::{sheet, spreadsheet};
 use crate::files::ledger::Ledger;
+use crate::files::scratch;
 use crate::files::workspace::{self, resolved};
 use crate::labs::{Choice, Labs};
 use crate::outputs::FEEDBACK;
@@ -149,6 +150,7 @@ impl Term {
         let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(sheets.clone());
         let files: Vec<(String, String)> = files.chain(self.reports()?).collect();
 
+        scratch::create_folder(out, 0o700)?;
         let ledger = Ledger::new(out);
         ledger.ensure_free(files.iter().map(|(name, _)| name))?;
         let current: BTreeSet<&Path> = files.iter().map(|(name, _)| Path::new(name)).collect();

@@ -21,6 +21,12 @@ pub(crate) fn is_root() -> bool {
     false
 }
 
+/// Makes the files that this process creates from now on unreadable to other users.
+pub(crate) fn keep_new_files_private() {
+    #[cfg(unix)]
+    nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o077));
+}
+
 /// A guard that reserves a user id. Dropping the guard releases the id.
 pub(crate) struct User {
     /// The reserved user id, or `None` if `grade` is not running as root and so cannot switch users.

@@ -22,6 +22,7 @@ use zip::write::SimpleFileOptions;
 use super::contents::{Package, TimeLimit};
 use crate::files::ledger;
 use crate::print::print;
+use crate::sandbox::user;
 
 const TIME_LIMIT: TimeLimit = TimeLimit {
     usual: Duration::from_mins(10),
@@ -46,6 +47,7 @@ pub(super) fn pack(package: &Package, out: &Path) -> Result<()> {
         zip.write_all(contents)?;
     }
     let zip = zip.finish()?.into_inner();
+    user::keep_new_files_private();
     ledger::save(out, &zip)?;
     let size = zip.len().div_ceil(1_000_000);
     print(&format!("{}: {} files, {size} MB\n", out.display(), files.len()));

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 
 use crate::files::ledger::Ledger;
+use crate::files::scratch::create_folder;
 use crate::files::workspace::Files;
 use crate::print::print;
 
@@ -41,6 +42,8 @@ pub(super) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
         in_the_way.join("\n  ")
     );
 
+    // A package has the secret, and may have hidden tests and solutions.
+    create_folder(folder, 0o700)?;
     for path in stale {
         remove(&ledger, path)?;
     }

@@ -33,6 +33,8 @@ pub(super) fn open(root: &Path, stop: &AtomicBool) -> Result<File> {
             folder.display()
         );
     }
+    // The folder holds the solutions, the hidden tests and the students' code.
+    scratch::create_folder(root, 0o700)?;
     fs::create_dir_all(root.join("target")).with_context(|| root.display().to_string())?;
     let lock = File::create(root.join(LOCK))?;
     while let Err(error) = lock.try_lock() {
