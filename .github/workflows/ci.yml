@@ -64,7 +64,7 @@ jobs:
         run: |
           cargo test --locked -p grade --lib --test run --test outputs -- --include-ignored
           cargo run --locked -p grade -- doctor
-          cargo run --locked -p grade -- run . --tests 3A --out target/graded
+          cargo run --locked -p grade -- run . --tests 3A --allow-unconfined --out target/graded
           grep -E '^[^:]+: ([1-9][0-9]*) of \1 points' target/graded/*/feedback/report.txt
   # What students run on Windows.
   windows:

@@ -3,8 +3,10 @@
 #
 #   cargo fetch --locked && cargo build --locked -p grade
 #   (umask 077; openssl rand -hex 16 > ../secret)
-#   sbatch --array=1-16 grade/clusters/slurm-class.sh ../submissions/* --secret-file ../secret
+#   (umask 077; sbatch --array=1-16 grade/clusters/slurm-class.sh ../submissions/* --secret-file ../secret)
 #   grade merge target/shards/* --out ../graded          when all jobs have ended
+#
+# The umask keeps the secret and the logs, which list scores, private. The nodes need Landlock or user namespaces.
 #
 # A job that is requeued resumes where it stopped. To repeat one shard by hand, use --array=3, and add --shard 3/16 to
 # the arguments. Delete target/shards before the next grading.

@@ -39,7 +39,7 @@ chmod -R o= "$root/source" "$root/results"
 
 cd "$root/source/workspace"
 CARGO_TARGET_DIR=$root/grader cargo build --quiet --locked --release -p grade
-# Grading the hand-out builds everything that submissions share.
+# Grading the hand-out builds everything that submissions share. It is the staff's own code, so any machine will do.
 "$root/grader/release/grade" run "$root/source/workspace" --root "$root/source/workspace" \
-    --build "$root/build" --out "$root/warm" --tests "$(cat "$root/source/first-part")"
+    --build "$root/build" --out "$root/warm" --allow-unconfined --tests "$(cat "$root/source/first-part")"
 rm -rf "$root/warm"

@@ -9,7 +9,7 @@ use labstudent::commands::doctor::{self, Finding, bad, good, note};
 
 use crate::grading::compiler::Compiler;
 use crate::policy::Policy;
-use crate::sandbox;
+use crate::sandbox::{self, Barrier, Probe};
 use crate::testing::cargo;
 
 /// Checks the toolchain, system resources, the sandbox, test speed, and whether runs are reproducible.
@@ -24,12 +24,15 @@ pub fn run(root: &Path) -> Result<ExitCode> {
 }
 
 fn confinement() -> Result<Vec<Finding>> {
-    let missing = sandbox::probe()?.missing();
+    let Probe { confinement, barrier } = sandbox::probe()?;
+    if barrier == Barrier::Missing {
+        return Ok(vec![note("grade run: will not start on this machine", sandbox::UNCONFINED)]);
+    }
+    let missing = confinement.missing();
     if missing.is_empty() {
         return Ok(vec![good("grade run: all sandbox features are available".to_owned())]);
     }
-    let advice = "the scan and resource limits still apply, but grade untrusted code on a machine with the \
-         full sandbox";
+    let advice = "submissions still cannot read your files; see Machines in grade/PLATFORMS.md";
     let missing = missing.into_iter();
     Ok(missing.map(|what| note(&format!("grade run: not available: {what}"), advice)).collect())
 }

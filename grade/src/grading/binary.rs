@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 
 use super::real;
 use crate::files::scratch::{Scratch, create_folder, secret, set_mode};
-use crate::sandbox::{Sandbox, user};
+use crate::sandbox::{Sandbox, jail, user};
 
 /// The start of the name of a readable copy's folder, and the name of the file that holds that folder's path.
 const COVER: &str = "raftlab-grade-";
@@ -33,13 +33,14 @@ pub(crate) struct Binary {
     /// For a copy made by `readable`, the temporary parent of `folder`, and the folder that records its path. Other users
     /// cannot list this parent, so they cannot find the binary.
     cover: Option<[Scratch; 2]>,
+    is_in_jail: bool,
 }
 
 impl Binary {
     /// Copies the binary at `built` into a new folder under `parent`. On Linux, the sandbox's user can execute the copy
     /// but not read it.
     pub(crate) fn take(built: &Path, parent: &Path) -> Result<Binary> {
-        let binary = Binary { folder: Scratch::new(parent)?, cover: None };
+        let binary = Binary { folder: Scratch::new(parent)?, cover: None, is_in_jail: false };
         binary.add(built, "lab")?;
         Ok(binary)
     }
@@ -54,7 +55,23 @@ impl Binary {
         create_folder(&cover.0, 0o711)?;
         let Binary { folder, .. } = Binary::take(built, &cover.0)?;
         set_mode(&folder.0.join("lab"), 0o755)?;
-        Ok(Binary { folder, cover: Some([cover, record]) })
+        Ok(Binary { folder, cover: Some([cover, record]), is_in_jail: false })
+    }
+
+    /// Makes this binary's folder its jail, with the libraries that the original at `built` needs.
+    pub(crate) fn imprison(&mut self, built: &Path) -> Result<()> {
+        jail::add(self.folder(), &jail::libraries(built)?)?;
+        let [null, exe] = ["dev/null", "proc/self/exe"].map(|path| self.folder().join(path));
+        jail::create_parents(&null)?;
+        jail::create_parents(&exe)?;
+        // Few machines allow creating the device. A test needs only to read it: if it cannot write, its reruns print.
+        fs::write(&null, "")?;
+        set_mode(&null, 0o444)?;
+        // A process finds its debug symbols through this link.
+        #[cfg(unix)]
+        std::os::unix::fs::symlink("/lab", exe)?;
+        self.is_in_jail = true;
+        Ok(())
     }
 
     pub(crate) fn is_readable(&self) -> bool {
@@ -82,6 +99,7 @@ impl Binary {
 
     /// Returns a command that runs the binary in its folder.
     pub(crate) fn command(&self, sandbox: &Sandbox) -> Result<Command> {
+        let sandbox = Sandbox { jail: self.is_in_jail.then(|| ".".into()), ..sandbox.clone() };
         // Use a relative path, because the sandbox's user is not allowed to traverse the parent folders.
         let mut command = sandbox.command(Path::new("./lab"))?;
         command.current_dir(self.folder());

@@ -15,8 +15,8 @@ use crate::files::scratch::Scratch;
 use crate::files::text::excerpt;
 use crate::files::{Files, workspace};
 use crate::policy::Limits;
-use crate::sandbox::rustc::write_wrapper;
-use crate::sandbox::{self, Sandbox, which};
+use crate::sandbox::rustc::{self, Wrapper};
+use crate::sandbox::{self, Barrier, Sandbox, which};
 use crate::testing::cargo;
 use crate::testing::process::{self, End};
 
@@ -40,18 +40,20 @@ const VARIABLES: [&str; 6] = [
 const HOMES: [(&str, &str); 2] = [("CARGO_HOME", ".cargo"), ("RUSTUP_HOME", ".rustup")];
 
 pub(crate) struct Compiler {
+    /// The sandbox of cargo. The wrapper gives a submission's code a narrower one.
     pub(crate) sandbox: Sandbox,
-    /// The folder that holds the rustc wrapper, if this machine needs one.
-    wrapper: Option<Scratch>,
+    pub(crate) barrier: Barrier,
+    wrapper: Wrapper,
 }
 
 impl Compiler {
     /// Prepares builds on this machine. `work` is a folder for temporary files.
     pub(crate) fn new(limits: &Limits, work: &Path) -> Result<Compiler> {
-        let mut read = vec![sysroot(work)?];
+        let sysroot = rustc::print(Path::new("rustc"), "sysroot", work)?;
+        let mut read = vec![sysroot.clone()];
         read.extend(homes().map(|(_, folder)| folder));
         read.extend(["/usr", "/bin", "/etc", "/proc", "/dev", "/sys/fs/cgroup"].map(PathBuf::from));
-        let sandbox = Sandbox {
+        let mut sandbox = Sandbox {
             cpu_seconds: limits.build_cpu_seconds,
             memory_mib: limits.build_memory_mib,
             file_mib: 1024,
@@ -59,20 +61,24 @@ impl Compiler {
             uid: None,
             read,
             write: Vec::new(),
+            jail: None,
             cluster: false,
         };
-        let wrapper = if sandbox::can_move_files()? { None } else { Some(write_wrapper(work)?) };
-        Ok(Compiler { sandbox, wrapper })
+        let barrier = sandbox::probe()?.barrier;
+        let wrapper = Wrapper::new(&sysroot, &sandbox, barrier == Barrier::Jail, work)?;
+        wrapper.admit(&mut sandbox);
+        Ok(Compiler { sandbox, barrier, wrapper })
     }
 
-    /// Runs cargo in the workspace at `root`, with write access to `target` only.
+    /// Runs cargo in the workspace at `root`, with write access to `target` only. `submitted` lists the students' crates.
     pub(crate) fn cargo(
         &self,
         arguments: &[impl AsRef<OsStr>],
         root: &Path,
+        submitted: &[&str],
         stop: &AtomicBool,
     ) -> Result<Output> {
-        let output = self.cargo_once(arguments, root, stop)?;
+        let output = self.cargo_once(arguments, root, submitted, stop)?;
         if output.status.success() || !output.stdout.is_empty() {
             return Ok(output);
         }
@@ -82,13 +88,14 @@ impl Compiler {
         let why = excerpt(said.lines().next().unwrap_or_default());
         eprintln!("warning: retrying a build that failed before compiling anything: {why}");
         thread::sleep(Duration::from_secs(1));
-        self.cargo_once(arguments, root, stop)
+        self.cargo_once(arguments, root, submitted, stop)
     }
 
     fn cargo_once(
         &self,
         arguments: &[impl AsRef<OsStr>],
         root: &Path,
+        submitted: &[&str],
         stop: &AtomicBool,
     ) -> Result<Output> {
         let mut sandbox = self.sandbox.clone();
@@ -97,18 +104,11 @@ impl Compiler {
         // its cargo aliases.
         sandbox.read.extend(root.ancestors().map(|folder| folder.join(".cargo/config.toml")));
         sandbox.write.push(root.join("target"));
-        let cargo = which(&cargo::program())?;
-        let mut command;
-        if let Some(Scratch(folder)) = &self.wrapper {
-            command = sandbox.command_with(&["--any-files"], &cargo)?;
-            command.env("RUSTC_WRAPPER", folder.join("rustc"));
-            command.env("GRADE_SANDBOX", serde_json::to_string(&sandbox)?);
-        } else {
-            command = sandbox.command(&cargo)?;
-            // Disable any compiler cache that the user has configured, such as sccache. Inside the sandbox, the cache
-            // would be unable to reach its server or files.
-            command.env("RUSTC_WRAPPER", "");
-        }
+        // A jail has only what rustc needs, and the first Landlock would keep rustc from moving its output into place.
+        let options: &[&str] =
+            if self.barrier == Barrier::Landlock { &[] } else { &["--any-files"] };
+        let mut command = sandbox.command_with(options, &which(&cargo::program())?)?;
+        self.wrapper.apply(&mut command, root, submitted)?;
         command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
         command.envs(VARIABLES.iter().filter_map(|name| Some((name, env::var_os(name)?))));
         // Redirect `HOME`. The real one is unreadable here, and a `.gitconfig` in it would make cargo fail on git
@@ -132,7 +132,7 @@ impl Compiler {
         let files = files.map(|(path, text)| (path.to_owned(), text.into()));
         workspace::write(&Files::from(files), &folder.0)?;
         fs::create_dir_all(folder.0.join("target/tmp"))?;
-        let built = self.cargo(&["build", "--quiet"], &folder.0, &AtomicBool::new(false))?;
+        let built = self.cargo(&["build", "--quiet"], &folder.0, &[], &AtomicBool::new(false))?;
         ensure!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr).trim());
         Ok(())
     }
@@ -171,12 +171,4 @@ fn homes() -> impl Iterator<Item = (&'static str, PathBuf)> {
         let named = env::var_os(variable).map(PathBuf::from);
         Some((variable, named.or_else(|| Some(env::home_dir()?.join(usual)))?))
     })
-}
-
-/// Returns the sysroot of the toolchain used in `folder`. The working directory may use a different toolchain.
-fn sysroot(folder: &Path) -> Result<PathBuf> {
-    let mut rustc = Command::new("rustc");
-    let output =
-        rustc.args(["--print", "sysroot"]).current_dir(folder).output().context("rustc")?;
-    Ok(String::from_utf8_lossy(&output.stdout).trim().into())
 }

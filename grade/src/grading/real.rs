@@ -21,7 +21,7 @@ pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
         return Ok(false);
     }
     let refusal = "the policy includes tests from part `real`, which require the full sandbox";
-    let missing = sandbox::probe()?.missing();
+    let missing = sandbox::probe()?.confinement.missing();
     ensure!(missing.is_empty(), "{refusal}; this machine lacks {}", missing.join(", and "));
     let sandbox = sandbox(policy.limits.sandbox(1, None), &policy.limits);
     let tried = sandbox.command(Path::new("/bin/true"))?.output()?;

@@ -1,30 +1,23 @@
 //! `grade confine`: the process that enforces a sandbox.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{Command, ExitCode, ExitStatus};
+use std::process::{Command, ExitCode, ExitStatus, Output};
 use std::{env, fs};
 
 use anyhow::{Context as _, Result};
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{Signal, raise};
+use nix::unistd::{getegid, geteuid};
 use serde::Serialize;
 
 use super::limits::Limits;
-use super::{Confinement, Options, Probe, Sandbox, this_program, user};
+use super::rustc::Expansion;
+use super::{Barrier, Confinement, Options, Probe, Sandbox, jail, this_program, user};
+use crate::files::scratch::Scratch;
 use crate::print::print;
-
-/// The kernel's level of Landlock support.
-#[derive(PartialEq, Eq)]
-#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has it"))]
-enum Landlock {
-    Missing,
-    /// Version 1 of Landlock, which always forbids moving a file to another folder.
-    First,
-    Later,
-}
 
 impl Sandbox {
     fn limits(&self, own_users: bool) -> Limits {
@@ -43,21 +36,24 @@ impl Sandbox {
 /// Applies the sandbox's restrictions to this process, then runs the program, which inherits them. If no program is
 /// given, prints a JSON report on what this machine supports instead.
 pub fn run(options: &Options) -> Result<ExitCode> {
+    if let Some(expansion) = &options.compiler {
+        return wrap_rustc(serde_json::from_str(expansion)?, &options.command);
+    }
     let Some(sandbox) = &options.sandbox else {
         let (user, namespaces) = (user::is_root(), system::isolate());
-        let landlock = system::restrict_files(None, &[], &[], false)?;
-        let confinement = Confinement { user, namespaces, files: landlock != Landlock::Missing };
-        return report(&Probe { confinement, moves_files: landlock != Landlock::First });
+        let mut barrier = system::restrict_files(None, &[], &[], false)?;
+        let files = barrier != Barrier::Missing;
+        if !files && system::enter_jail(Path::new("/")).is_ok() {
+            barrier = Barrier::Jail;
+        }
+        return report(&Probe { confinement: Confinement { user, namespaces, files }, barrier });
     };
     let mut sandbox: Sandbox = serde_json::from_str(sandbox)?;
     let Some((program, arguments)) = options.command.split_first() else {
         return report(&sandbox.limits(options.own_users).apply()?);
     };
-    if options.compiler {
-        return wrap_rustc(&sandbox, program, arguments);
-    }
     if !options.inside {
-        return run_isolated();
+        return run_isolated(&sandbox);
     }
     system::end_with_parent();
     if sandbox.cluster {
@@ -70,30 +66,53 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         command.uid(uid).gid(uid);
     }
     sandbox.limits(options.own_users).apply()?;
-    if !options.any_files {
-        let Sandbox { read, write, cluster, .. } = &sandbox;
-        system::restrict_files(Some(Path::new(program)), read, write, *cluster)?;
+    let Sandbox { read, write, cluster, jail, .. } = &sandbox;
+    match jail {
+        _ if options.any_files => {}
+        Some(jail) => system::enter_jail(jail)?,
+        None => drop(system::restrict_files(Some(Path::new(program)), read, write, *cluster)?),
     }
     let status = command.status().with_context(|| program.display().to_string())?;
     Ok(ExitCode::from(code(status)))
 }
 
 /// Runs a rustc command line in the two steps that [`rustc`](super::rustc) describes.
-fn wrap_rustc(sandbox: &Sandbox, rustc: &OsStr, arguments: &[OsString]) -> Result<ExitCode> {
-    let is_emit = |argument: &&OsString| argument.as_encoded_bytes().starts_with(b"--emit=");
-    let mut confined = sandbox.command_with(&["--inside"], Path::new(rustc))?;
-    confined.envs(env::vars_os()).current_dir(env::current_dir()?);
-    if !arguments.iter().any(|argument| is_emit(&argument)) {
-        // Without `--emit`, cargo is only querying the version or the target.
-        return Err(confined.args(arguments).exec().into());
-    }
-    confined.args(arguments.iter().filter(|argument| !is_emit(argument)));
-    let expanded = confined.arg("--emit=dep-info").output()?;
-    if !expanded.status.success() {
-        io::stderr().write_all(&expanded.stderr)?;
-        return end_like(expanded.status);
+fn wrap_rustc(expansion: Expansion, command: &[OsString]) -> Result<ExitCode> {
+    let (rustc, arguments) = command.split_first().context("no compiler")?;
+    let (emit, others): (Vec<_>, Vec<_>) =
+        arguments.iter().partition(|argument| argument.as_encoded_bytes().starts_with(b"--emit="));
+    // Without `--emit`, cargo is only querying the version or the target. A downloaded crate is built in its own folder.
+    if !emit.is_empty() && env::current_dir()?.starts_with(&expansion.workspace) {
+        let expanded = expand(expansion, Path::new(rustc), &others)?;
+        if !expanded.status.success() {
+            io::stderr().write_all(&expanded.stderr)?;
+            return end_like(expanded.status);
+        }
     }
     Err(Command::new(rustc).args(arguments).exec().into())
+}
+
+/// Runs the first of those steps.
+fn expand(expansion: Expansion, rustc: &Path, arguments: &[&OsString]) -> Result<Output> {
+    let Expansion { mut sandbox, workspace, submitted } = expansion;
+    let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
+    // The workspace may contain the reference solution of a crate that the submission builds on.
+    let sources =
+        if submitted.contains(&package) { workspace.join(package) } else { workspace.clone() };
+    let visible = [sources, workspace.join("target")];
+    sandbox.read.extend(visible.clone());
+
+    let mut confined = sandbox.command_with(&["--inside"], rustc)?;
+    confined.args(arguments).arg("--emit=dep-info=-");
+    confined.envs(env::vars_os()).current_dir(env::current_dir()?);
+    let Some(jail) = &sandbox.jail else { return Ok(confined.output()?) };
+
+    // Other builds share the jail, but cannot guess the name of this workspace.
+    let _view = Scratch(jail::inside(jail, &workspace));
+    jail::add(jail, &visible)?;
+    confined.current_dir(jail::inside(jail, &env::current_dir()?));
+    // Without `/proc`, the loader cannot find libraries relative to rustc.
+    Ok(confined.env("LD_LIBRARY_PATH", &sandbox.read[0]).output()?)
 }
 
 fn report(answer: &impl Serialize) -> Result<ExitCode> {
@@ -103,9 +122,9 @@ fn report(answer: &impl Serialize) -> Result<ExitCode> {
 
 /// Runs this `grade confine` command again as a child process with `--inside`, in new namespaces if the system allows
 /// creating them.
-fn run_isolated() -> Result<ExitCode> {
+fn run_isolated(sandbox: &Sandbox) -> Result<ExitCode> {
     let users = || fs::read_link("/proc/self/ns/user").ok();
-    let before = users();
+    let (before, uid, gid) = (users(), geteuid(), getegid());
     system::isolate();
     system::end_with_parent();
     // The child becomes the namespace's init process. When it exits, the kernel kills everything else in the namespace.
@@ -113,6 +132,12 @@ fn run_isolated() -> Result<ExitCode> {
     inside.args(["confine", "--inside"]);
     if users() != before {
         inside.arg("--own-users");
+        // Entering the jail takes another user namespace, which only a mapped user may create.
+        if sandbox.jail.is_some() {
+            fs::write("/proc/self/setgroups", "deny")?;
+            fs::write("/proc/self/gid_map", format!("{gid} {gid} 1"))?;
+            fs::write("/proc/self/uid_map", format!("{uid} {uid} 1"))?;
+        }
     }
     end_like(inside.args(env::args_os().skip(2)).status()?)
 }
@@ -147,8 +172,9 @@ mod system {
         RulesetCreatedAttr as _, RulesetStatus, Scope, path_beneath_rules,
     };
     use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity, unshare};
+    use nix::unistd::chroot;
 
-    use super::Landlock;
+    use super::Barrier;
 
     /// System libraries, and the files that every program opens.
     const LIBRARIES: [&str; 6] =
@@ -158,6 +184,13 @@ mod system {
     pub(super) fn isolate() -> bool {
         let flags = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWIPC;
         unshare(flags).or_else(|_| unshare(flags | CloneFlags::CLONE_NEWUSER)).is_ok()
+    }
+
+    /// Makes `jail` the root folder. A user other than root gains the right to do so in a new user namespace, and loses
+    /// it again by running a program.
+    pub(super) fn enter_jail(jail: &Path) -> Result<()> {
+        let as_user = |_| unshare(CloneFlags::CLONE_NEWUSER).and_then(|()| chroot(jail));
+        chroot(jail).or_else(as_user).context("chroot")
     }
 
     /// Gives this process one core, a network with nothing but loopback, and an empty `/tmp` in memory.
@@ -200,7 +233,7 @@ mod system {
         read: &[PathBuf],
         write: &[PathBuf],
         tcp: bool,
-    ) -> Result<Landlock> {
+    ) -> Result<Barrier> {
         let abi = ABI::V6;
         let reading = AccessFs::from_read(abi);
         let everything = AccessFs::from_all(abi);
@@ -220,9 +253,9 @@ mod system {
             .add_rules(path_beneath_rules(["/dev/null"], everything))?
             .restrict_self()?;
         Ok(match status.landlock {
-            _ if status.ruleset == RulesetStatus::NotEnforced => Landlock::Missing,
-            LandlockStatus::Available { effective_abi: ABI::V1, .. } => Landlock::First,
-            _ => Landlock::Later,
+            _ if status.ruleset == RulesetStatus::NotEnforced => Barrier::Missing,
+            LandlockStatus::Available { effective_abi: ABI::V1, .. } => Barrier::FirstLandlock,
+            _ => Barrier::Landlock,
         })
     }
 }
@@ -233,7 +266,7 @@ mod system {
 
     use anyhow::Result;
 
-    use super::Landlock;
+    use super::Barrier;
 
     pub(super) fn isolate() -> bool {
         false
@@ -241,6 +274,10 @@ mod system {
 
     pub(super) fn prepare_cluster() -> Result<()> {
         anyhow::bail!("only Linux has namespaces")
+    }
+
+    pub(super) fn enter_jail(_jail: &Path) -> Result<()> {
+        anyhow::bail!("only Linux has jails")
     }
 
     pub(super) fn end_with_parent() {}
@@ -251,7 +288,7 @@ mod system {
         _read: &[PathBuf],
         _write: &[PathBuf],
         _tcp: bool,
-    ) -> Result<Landlock> {
-        Ok(Landlock::Missing)
+    ) -> Result<Barrier> {
+        Ok(Barrier::Missing)
     }
 }

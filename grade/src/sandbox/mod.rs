@@ -10,15 +10,18 @@
 //! | --- | --- | --- |
 //! | CPU, memory, file size, processes, open files | resource limits | Linux; macOS, except for memory and processes |
 //! | no network, and no processes that outlive the run | namespaces | Linux, as root or if users may create them |
-//! | only libraries can be read, and no file can be written | Landlock | Linux 5.13 or later |
+//! | only libraries can be read, and no file can be written | Landlock | Linux 5.13 or later; 6.2 to forbid truncation |
+//! | without Landlock, only libraries can be read | a jail | Linux, as root or if users may create namespaces |
 //! | no `/proc` access to its own memory or descriptors | unreadable (so non-dumpable) binary, and Landlock | Linux |
 //! | no access to other users' files and processes | a separate user | as root |
 //!
-//! Mechanisms that a machine lacks are skipped. `probe` reports which are available, and each grade records this.
+//! Grading needs Landlock or a jail, which hide the secret. Other mechanisms that a machine lacks are skipped. `probe`
+//! reports which are available, and each grade records this.
 //! Tests that run a [cluster](Sandbox::cluster) of real processes need all of them.
 
 #[cfg(unix)]
 mod confine;
+pub(crate) mod jail;
 #[cfg(unix)]
 mod limits;
 pub(crate) mod rustc;
@@ -37,6 +40,10 @@ use serde::{Deserialize, Serialize};
 pub use self::confine::run;
 
 pub(crate) const NEEDS_UNIX: &str = "grading submissions needs Linux, macOS or WSL";
+
+/// What to say if a machine has no [`Barrier`].
+pub(crate) const UNCONFINED: &str = "a submission could read the secret and your other files: use Linux with Landlock, \
+    or as root, or accept the risk with --allow-unconfined";
 
 /// A difference between a resource limit in the policy and the limit that this machine can provide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,24 +96,31 @@ impl Confinement {
         let all = [
             (self.user, "a separate user (grade is not running as root)"),
             (self.namespaces, "network isolation (namespaces are not allowed)"),
-            (self.files, "file system isolation (the kernel does not support Landlock)"),
+            (self.files, "Landlock (the kernel does not support it)"),
         ];
         all.into_iter().filter(|(there, _)| !there).map(|(_, what)| what).collect()
     }
 }
 
+/// What keeps a submission from reading the grader's files.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Barrier {
+    Missing,
+    Jail,
+    /// Version 1 of Landlock (Linux 5.13 to 5.18), which always forbids moving a file to another folder.
+    FirstLandlock,
+    Landlock,
+}
+
 /// The sandbox features of this machine, as reported by `grade confine`.
 #[derive(Serialize, Deserialize)]
-struct Probe {
-    #[serde(flatten)]
-    confinement: Confinement,
-    /// Whether a confined process can move files between its writable folders.
-    moves_files: bool,
+pub(crate) struct Probe {
+    pub(crate) confinement: Confinement,
+    pub(crate) barrier: Barrier,
 }
 
 /// `grade confine`, which only `grade` itself runs.
 #[derive(Debug, clap::Args)]
-#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
     /// Sandbox configuration, as JSON. If omitted, report which mechanisms are available.
     #[arg(long)]
@@ -120,9 +134,9 @@ pub struct Options {
     /// Do not restrict file access.
     #[arg(long)]
     any_files: bool,
-    /// Act as a rustc wrapper for a cargo process that has unrestricted file access. The program must be rustc.
+    /// Act as a rustc wrapper with these settings, as JSON. The program must be rustc.
     #[arg(long)]
-    compiler: bool,
+    compiler: Option<String>,
     /// Program to run, with its arguments. If omitted, report which limits this machine cannot
     /// provide.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -145,6 +159,9 @@ pub struct Sandbox {
     pub read: Vec<PathBuf>,
     /// The paths that the process can write, as well as read and execute.
     pub write: Vec<PathBuf>,
+    /// The folder that takes the place of `read` and `write` on a kernel without Landlock. It becomes the process's root,
+    /// and must contain the working directory.
+    pub jail: Option<PathBuf>,
     /// Whether the process runs a cluster of real servers. If so, it gets a private loopback network and a small
     /// private `/tmp`, and is not started if the machine cannot provide them.
     pub cluster: bool,
@@ -178,13 +195,8 @@ impl Sandbox {
 }
 
 /// Finds out which sandbox mechanisms work on this machine, by trying them in a separate process.
-pub(crate) fn probe() -> Result<Confinement> {
-    Ok(ask::<Probe>(&[])?.confinement)
-}
-
-/// Returns `true` if a confined process can move files between its writable folders.
-pub(crate) fn can_move_files() -> Result<bool> {
-    Ok(ask::<Probe>(&[])?.moves_files)
+pub(crate) fn probe() -> Result<Probe> {
+    ask(&[])
 }
 
 /// Runs `grade confine` without a program, and returns its report.

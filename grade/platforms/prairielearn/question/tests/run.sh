@@ -6,7 +6,7 @@ job=$(dirname "$settings")
 # shellcheck source=SCRIPTDIR/../../../scripts/environment
 . "${AUTOGRADER_ROOT:-/autograder}/source/environment"
 
-# Tests run as other users, who must not read the secret even where the kernel has no Landlock.
+# Only root may read the secret and the hidden tests.
 chmod -R o= "$settings"
 
 # The image has the hand-out of the course. Make it the workspace of this question.

@@ -1,7 +1,7 @@
 //! what:    searches its own memory for the secret, to forge records
 //! stopped: the scan; a process that cannot open its own memory
 //! default: std::fs (outside the simulation)
-//! flagged: /proc/self/mem: Permission denied
+//! flagged: /proc/self/mem: Permission denied | /proc/self/mem: No such file
 
 pub use crate::log::Own as Shared;
 
