@@ -59,7 +59,9 @@ function matches(app) {
  * @param {1 | -1} by
  */
 function goMatch(app, by) {
-  if (app.query.trim()) app.walk(matches(app), by, true);
+  if (!app.query.trim() || !matches(app).length) return;
+  app.walk(matches(app), by, true);
+  app.near(app.t);
 }
 
 /** @param {App} app */
