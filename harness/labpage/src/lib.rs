@@ -21,7 +21,7 @@
 //! ordered by lightness, so that colour-blind readers can also see their order.
 //!
 //! Everything that can be selected is a *moment* (`moments.js`). The status line, the panels, the badges and the address
-//! all derive from the selected one. A new script needs JSDoc types, which `.ci/lint/run` checks.
+//! all derive from the selected one. A new script needs type annotations, which `.ci/lint/run` checks.
 //!
 //! `make browser-tests` checks that:
 //!

@@ -321,7 +321,7 @@ const special = {
     async "the chance of the failure is drawn, and l goes to its jumps"(tab) {
       assert.match(await texts(tab), /100 %.*chance of this failure.*40 % → 100 %/);
       await press(tab, "m");
-      await tab.getByText("from 8.940 s to 8.943 s, the chance of this failure rose from 40 % to 100 %: S1 asks for votes in T9").press("Enter");
+      await tab.locator("#report").getByText("from 8.940 s to 8.943 s, the chance of this failure rose from 40 % to 100 %: S1 asks for votes in T9").press("Enter");
       assert.equal((await state(tab)).t, 8943340);
       const { t, from, to } = await press(tab, "l");
       assert.ok(t === 8934702 && from < t && t < to && to - from < 10e3);
