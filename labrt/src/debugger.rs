@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use crate::mode::{Mode, mode};
+use crate::node::Node;
 use crate::outcome::TaskInfo;
 use crate::{dying, kernel};
 
@@ -20,7 +21,7 @@ static IS_USED: AtomicBool = AtomicBool::new(false);
 
 pub(crate) type Hook = Arc<dyn Observer>;
 
-/// Callbacks that run on the stack of the current task. They must not affect the run.
+/// Callbacks that must not affect the run. All but `stepped` run on the stack of the current task.
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Observer: Send + Sync {
     /// Called when one of the task's labrt calls has finished waiting and is about to return.
@@ -31,6 +32,9 @@ pub trait Observer: Send + Sync {
 
     /// Called when the task's function returns. `began` is the time when the task first ran.
     fn returned(&self, task: TaskInfo, began: Duration) {}
+
+    /// Called between two steps. `node` is the node on which the step that has just ended began.
+    fn stepped(&self, node: &Node) {}
 }
 
 /// A labrt call by the running task that has finished waiting and is about to return.

@@ -9,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::dying;
+#[doc(hidden)]
+pub use crate::kernel::Clock;
 use crate::kernel::{self, Kill, NodeId};
 use crate::mode::{Mode, act, ask, mode};
 use crate::real;
@@ -208,6 +210,12 @@ impl Node {
         );
         let real = || real::node(self.id).set_clock_rate(real::now(), rate);
         act(real, |kernel| kernel.set_clock_rate(self.id, rate));
+    }
+
+    /// Returns the node's clock. Must be called in a simulation.
+    #[doc(hidden)]
+    pub fn clock(&self) -> Clock {
+        kernel::with(|kernel| kernel.clock(self.id))
     }
 
     /// Moves the node's clock forward to the end of its next sleep or timeout, but by no more than `most`. Returns the

@@ -6,7 +6,9 @@ use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::atomic::Ordering::Relaxed;
 
 use crate::backend::{self, Fiber, Fibers, Job, Signal, Step};
+use crate::debugger;
 use crate::kernel::{self, EventFn, Kernel, Kill, MAIN_NODE, Runnable, State};
+use crate::node::Node;
 use crate::sim::FailureKind;
 use crate::{dying, task};
 
@@ -60,8 +62,12 @@ impl Scheduler {
                     // The main task has slot 0 and serial number 0. Check both, because another task may reuse the slot
                     // if the main task is abandoned.
                     let is_main = slot == 0 && is_alive(0, slot);
+                    let observed = debugger::observer().map(|observer| (observer, Node::current()));
                     if self.step(slot, Signal::Run) == Step::Finished && is_main {
                         return;
+                    }
+                    if let Some((observer, node)) = observed {
+                        observer.stepped(&node);
                     }
                 }
             }

@@ -15,7 +15,7 @@ pub(crate) fn to_nanos(duration: Duration) -> u64 {
 pub(crate) const ORIGIN: u64 = 1 << 62;
 
 /// A node's clock. At virtual time `now`, it reads `local + (now - since) * millionths / 1,000,000`.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rate {
     since: u64,
     local: u64,
@@ -60,6 +60,22 @@ impl Rate {
     }
 }
 
+/// A node's clock, from its latest jump or change of rate on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Clock(Rate);
+
+impl Clock {
+    /// Returns the virtual time of that jump or change.
+    pub fn since(self) -> Duration {
+        Duration::from_nanos(self.0.since)
+    }
+
+    /// Returns the first virtual time at which the clock shows `reading` or more. That is what an `Instant` prints.
+    pub fn reaches(self, reading: Duration) -> Duration {
+        Duration::from_nanos(self.0.true_at(ORIGIN + to_nanos(reading)))
+    }
+}
+
 impl Kernel {
     /// Returns the time on the clock of the running task's node.
     #[inline(always)]
@@ -70,6 +86,10 @@ impl Kernel {
     /// Returns the virtual time at which the clock of the running task's node will show `local`.
     pub(crate) fn to_true(&self, local: u64) -> u64 {
         self.nodes[self.node.0].rate.true_at(local)
+    }
+
+    pub(crate) fn clock(&self, node: NodeId) -> Clock {
+        Clock(self.nodes[node.0].rate)
     }
 
     pub(crate) fn set_clock_rate(&mut self, node: NodeId, rate: f64) {

@@ -41,6 +41,7 @@ use crate::rand::{BRANCH, mix};
 use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
+pub use clock::Clock;
 pub(crate) use clock::{ORIGIN, Rate, to_nanos};
 pub(crate) use locks::{Access, Users};
 pub(crate) use nodes::{MAIN_NODE, NodeId};
