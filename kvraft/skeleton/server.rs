@@ -69,7 +69,7 @@ impl KvServer {
 
 impl fmt::Debug for KvServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("KvServer").finish_non_exhaustive()
+        self.shared.state.fmt(f) // a failure's report and timeline show these fields
     }
 }
 
@@ -87,7 +87,7 @@ struct Shared {
 ///
 /// Part 4A: add what you must remember about each clerk, so that an operation is executed only once even if
 /// it is in the log twice (§8). Also record which request waits for which entry.
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct State {
     /// Keys and values.
     values: BTreeMap<String, String>,

@@ -126,7 +126,7 @@ impl Raft {
 
 impl fmt::Debug for Raft {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Raft({})", self.shared.me)
+        self.shared.state.fmt(f) // a failure's report and timeline show these fields
     }
 }
 

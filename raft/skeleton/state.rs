@@ -18,6 +18,7 @@ use raftapi::{LogIndex, Persister, RaftView, RoleView, ServerId, Term};
 /// The first log entry has index 1. It pays to write a small type for the log, with methods that append
 /// an entry, return the entry at an index, and return the last entry's [`EntryId`](raftapi::EntryId):
 /// in 3D the beginning of the log is discarded, and an index is no longer a position in a `Vec`.
+#[derive(Debug)]
 pub(crate) struct State {
     /// The id of this server.
     pub(crate) me: ServerId,
@@ -42,6 +43,7 @@ pub(crate) struct State {
 ///
 /// Part 3A: add the two missing roles. Data that only one role needs, such as a candidate's votes, can
 /// be a field of that variant. It is then dropped when the role changes, and cannot be left over.
+#[derive(Debug)]
 pub(crate) enum Role {
     /// Responds to requests from candidates and leaders.
     Follower,

@@ -4,6 +4,7 @@
 //! each call to `apply`, and each result of `submit`, as soon as it happens.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -150,6 +151,13 @@ impl Counter {
             ))
             .hint(hint)
             .always()
+    }
+}
+
+// A solution's `Debug` may print its state machine.
+impl fmt::Debug for Counter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Counter").field("count", &self.count).finish_non_exhaustive()
     }
 }
 

@@ -26,6 +26,7 @@ struct Shared<M: StateMachine> {
     state: Mutex<State<M>>,
 }
 
+#[derive(Debug)]
 struct State<M: StateMachine> {
     machine: M,
     // Part 4C: record which call of `submit` waits for which entry.
@@ -137,8 +138,8 @@ impl<M: StateMachine> Clone for Rsm<M> {
     }
 }
 
-impl<M: StateMachine> fmt::Debug for Rsm<M> {
+impl<M: StateMachine> fmt::Debug for Rsm<M> where State<M>: fmt::Debug {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Rsm").finish_non_exhaustive()
+        self.shared.state.fmt(f) // a failure's report and timeline show these fields
     }
 }

@@ -17,6 +17,7 @@ use raft::Term;
 const SILENCE: Duration = Duration::from_millis(500);
 const DOUBLED_FOR: Duration = Duration::from_secs(30);
 
+#[derive(Debug)]
 pub(crate) struct Patience {
     /// Clones of Raft's ends for the other servers, which show who is answering it. One-way messages do not show.
     others: Vec<ClientEnd>,

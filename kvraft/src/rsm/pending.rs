@@ -74,7 +74,7 @@ impl<T: Clone> Lost<T> {
 /// The tickets of all entries without an outcome. All have the same term, that of the latest entry added.
 pub(super) struct Pending<T> {
     by_index: BTreeMap<LogIndex, Arc<Ticket<T>>>,
-    by_op: BTreeMap<OpId, LogIndex>,
+    pub(super) by_op: BTreeMap<OpId, LogIndex>,
 }
 
 impl<T: Clone> Pending<T> {

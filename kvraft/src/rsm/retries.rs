@@ -19,7 +19,7 @@ const KEEP_FOR: Duration = Duration::from_mins(1);
 /// What handlers know about earlier attempts.
 pub(super) struct Retries<T> {
     /// A clone of the apply loop's table. It may lag, so the apply loop still has to filter duplicates.
-    sessions: Sessions<T>,
+    pub(super) sessions: Sessions<T>,
     /// The ticket for which each client's last request timed out. Reads need this, since they have no session. The
     /// result is not stale, because the entry was appended after the client began the read.
     timed_out: BTreeMap<ClientId, (Arc<Ticket<T>>, Instant)>,

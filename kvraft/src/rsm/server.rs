@@ -160,7 +160,17 @@ impl<M: StateMachine> Clone for Rsm<M> {
 
 impl<M: StateMachine> fmt::Debug for Rsm<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Rsm").finish_non_exhaustive()
+        self.shared.waiting.fmt(f)
+    }
+}
+
+// Not derived, which would require the outputs to be `Debug`.
+impl<T: Clone> fmt::Debug for Waiting<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Waiting")
+            .field("pending", &self.pending.by_op)
+            .field("executed", &self.retries.sessions.last_seqs())
+            .finish_non_exhaustive()
     }
 }
 

@@ -4,6 +4,8 @@
 //! of the replicated state, so a new leader recognizes retries of what the old one executed. When it
 //! is full, a new client costs a scan for the oldest one: cheaper than an index that every write updates.
 
+use std::collections::BTreeMap;
+
 use raft::LogIndex;
 use rpds::RedBlackTreeMapSync;
 use serde::{Deserialize, Serialize};
@@ -67,6 +69,11 @@ impl<T: Clone> Sessions<T> {
             let (&client, _) = oldest.expect("the table is not empty");
             self.slots.remove_mut(&client);
         }
+    }
+
+    /// Returns the number of each client's last operation.
+    pub(super) fn last_seqs(&self) -> BTreeMap<ClientId, u64> {
+        self.slots.iter().map(|(&client, slot)| (client, slot.seq)).collect()
     }
 
     /// Returns all slots, in the order of clients.

@@ -25,6 +25,7 @@ impl Rpc for ReadIndexArgs {
 }
 
 /// A read that waits for the leader to be confirmed.
+#[derive(Debug)]
 pub(super) struct Read {
     /// The first round after its arrival. Answers to earlier requests may be from before an election.
     round: u64,
