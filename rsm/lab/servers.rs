@@ -1,5 +1,6 @@
 //! Cluster setup shared by parts 4C and 4D: starts a service on top of the student's Raft.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -67,10 +68,13 @@ impl Shape {
 
 labtester::adapt_raft!(OurRaft, Raft);
 
+type Describe = dyn Fn(&mut dyn fmt::Write) + Send + Sync;
+
 /// The tester's handle to a 4C or 4D server.
 pub(crate) struct Server {
     raft: Raft,
     service: Box<dyn Fn() -> Service + Send + Sync>,
+    describe: Box<Describe>,
     kill: Box<dyn Fn() + Send + Sync>,
     is_killed: AtomicBool,
 }
@@ -79,11 +83,13 @@ impl Server {
     pub(crate) fn new(
         raft: Raft,
         service: impl Fn() -> Service + Send + Sync + 'static,
+        describe: impl Fn(&mut dyn fmt::Write) + Send + Sync + 'static,
         kill: impl Fn() + Send + Sync + 'static,
     ) -> Server {
         Server {
             raft,
             service: Box::new(service),
+            describe: Box::new(describe),
             kill: Box::new(kill),
             is_killed: AtomicBool::new(false),
         }
@@ -97,6 +103,10 @@ impl KvServer for Server {
 
     fn raft(&self) -> Arc<dyn RaftServer> {
         Arc::new(Guarded::of_node(|| OurRaft(self.raft.clone())))
+    }
+
+    fn describe(&self, out: &mut dyn fmt::Write) {
+        (self.describe)(out);
     }
 
     fn kill(&self) {

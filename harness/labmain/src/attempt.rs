@@ -251,7 +251,9 @@ impl Supervisor<'_> {
             return Ok(());
         } else if !has_code(FAILED) {
             if let Some(failed) = &mut outcome.failed {
-                failed.record.warnings.push(format!("the analysis did not finish: {how}"));
+                if !matches!(failed.pending, Some(Pending::Fields)) {
+                    failed.record.warnings.push(format!("the analysis did not finish: {how}"));
+                }
             } else {
                 outcome.lacks_verdict |= culprit == Culprit::Environment;
                 outcome.printed.extend([how, "\n"]);

@@ -21,6 +21,7 @@ function writeFragment(app) {
   parts.set("tab", app.tab);
   for (const name of SWITCHES) if (app[name]) parts.set(name, "1");
   if (!view.axis.folded) parts.set("idle", "1");
+  if (app.field) parts.set("field", app.field);
   if (app.query) parts.set("search", app.query);
   if (lanes.key !== null) parts.set("key", lanes.key);
   for (const group of app.unfolded) parts.append("open", group);
@@ -56,6 +57,7 @@ function readFragment(app) {
   else app.goTime(t);
   if (whole("s") < recording.servers) app.server = whole("s");
   for (const name of SWITCHES) app[name] = parts.has(name);
+  app.field = parts.get("field");
   app.query = parts.get("search") ?? "";
   app.lanes.key = recording.keys.includes(parts.get("key")) ? parts.get("key") : null;
   app.unfolded = new Set(parts.getAll("open"));

@@ -31,6 +31,8 @@ class App {
     this.beats = false;
     this.query = "";
     this.tab = "events";
+    /** @type {string} The name of the field whose changes are listed. */
+    this.field = null;
     this.playing = null;
     if (other) this.addOther();
   }
@@ -349,7 +351,7 @@ class App {
     drawLogs(this);
     drawState(this);
     drawMessage(this);
-    ({ events: drawEvents, steps: drawSteps, rules: drawRules, locks: drawLocks, ring: drawRing })[this.tab](this);
+    ({ events: drawEvents, steps: drawSteps, rules: drawRules, fields: drawFields, locks: drawLocks, ring: drawRing })[this.tab](this);
     writeFragment(this);
     document.documentElement.dataset.ready = "yes";
   }

@@ -41,6 +41,6 @@ mod sanity;
 mod steps;
 mod stored;
 
-pub use page::{STYLE, page, page_with};
+pub use page::{STYLE, page, page_with, with_fields};
 pub use steps::{Step, quoted_steps};
 pub use stored::Stored;

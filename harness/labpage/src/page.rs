@@ -1,12 +1,13 @@
 //! Renders a run as a single self-contained HTML file that embeds the run's data.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use labrecord::model::Run;
+use labrecord::model::{Field, Run};
 use miniz_oxide::deflate::compress_to_vec_zlib;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::steps::quoted_steps;
+use crate::stored::{data_of_page, packed_data};
 
 const TEMPLATE: &str = include_str!("../page/page.html");
 
@@ -34,6 +35,7 @@ const SCRIPTS: &[&str] = &[
     include_str!("../page/panels.js"),
     include_str!("../page/events.js"),
     include_str!("../page/rules.js"),
+    include_str!("../page/fields.js"),
     include_str!("../page/ring.js"),
     include_str!("../page/story.js"),
     include_str!("../page/compare.js"),
@@ -68,9 +70,7 @@ pub fn page(run: &Run) -> String {
 ///
 /// If `analysis` cannot be serialized as JSON.
 pub fn page_with(run: &Run, analysis: &impl Serialize, other: Option<&Run>) -> String {
-    // A run is repetitive, so it compresses well. Base64 needs no escaping in HTML.
-    let json = serde_json::to_vec(&Data { run, analysis, other }).expect("plain data");
-    let packed = BASE64_STANDARD.encode(compress_to_vec_zlib(&json, 6));
+    let packed = pack(&serde_json::to_vec(&Data { run, analysis, other }).expect("plain data"));
     // The page shows this headline until its script has drawn the run.
     let headline = run.verdict.as_ref().map_or(&run.title, |verdict| &verdict.title);
     // Substitute the run's own text last, so that anything in it that looks like a placeholder is left unchanged.
@@ -80,6 +80,20 @@ pub fn page_with(run: &Run, analysis: &impl Serialize, other: Option<&Run>) -> S
         .replace("{{data}}", &packed)
         .replace("{{title}}", &escape(&format!("{} {}", run.test, run.seed)))
         .replace("{{headline}}", &escape(headline))
+}
+
+/// Adds the servers' fields to the page of a run that has none. This is much faster than rendering the run again.
+/// Returns `None` if the text is not such a page.
+pub fn with_fields(page: &str, fields: &[Field]) -> Option<String> {
+    const RUN: &[u8] = br#"{"run":{"#;
+    let (old, fields) = (data_of_page(page).ok()?, serde_json::to_vec(fields).ok()?);
+    let new = [RUN, br#""fields":"#, &fields, b",", old.strip_prefix(RUN)?].concat();
+    Some(page.replacen(packed_data(page)?, &pack(&new), 1))
+}
+
+/// A run is repetitive, so it compresses well. Base64 needs no escaping in HTML.
+fn pack(json: &[u8]) -> String {
+    BASE64_STANDARD.encode(compress_to_vec_zlib(json, 6))
 }
 
 fn escape(text: &str) -> String {

@@ -114,11 +114,15 @@ fn count_values(json: &[u8]) -> Result<usize> {
 /// instead of zlib.
 const GZIP_HEADER: usize = 10;
 
+/// Returns the data of a timeline page, as it is written there.
+pub(crate) fn packed_data(page: &str) -> Option<&str> {
+    let (_, data) = page.split_once("id=\"data\">")?;
+    Some(data.split('<').next()?.trim())
+}
+
 /// Extracts and decompresses the JSON embedded in a timeline page.
-fn data_of_page(page: &str) -> Result<Vec<u8>> {
-    let (_, data) =
-        page.split_once("id=\"data\">").ok_or_else(|| Error::custom("the page contains no run"))?;
-    let data = data.split('<').next().unwrap_or(data).trim();
+pub(crate) fn data_of_page(page: &str) -> Result<Vec<u8>> {
+    let data = packed_data(page).ok_or_else(|| Error::custom("the page contains no run"))?;
     let packed = BASE64_STANDARD.decode(data).map_err(Error::custom)?;
     let (format, deflated) = match packed.split_at_checked(GZIP_HEADER) {
         Some(([0x1f, 0x8b, ..], deflated)) => (DataFormat::Raw, deflated),

@@ -115,6 +115,7 @@ impl RunRecord {
 
         lines.extend(self.spec.iter().map(|refusal| labelled_line("spec", refusal)));
         lines.extend(self.lost.iter().map(|lost| labelled_line("lost", lost)));
+        lines.extend(self.details.fields.iter().map(|fields| labelled_line("fields", fields)));
         lines
     }
 

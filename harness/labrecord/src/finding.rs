@@ -12,6 +12,7 @@ use crate::run_record::RunRecord;
 use crate::shrunk::EarlierViolation;
 use crate::stop::Stop;
 use crate::time::Micros;
+use crate::words::is_client;
 
 /// The kind of evidence behind a finding. Hints are printed in this order, and from `Lock` on, it is also their rank.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -140,6 +141,17 @@ impl Choice<'_> {
 }
 
 impl RunRecord {
+    /// Returns the server and the time of the step on the `earlier` line, if a server took it.
+    #[doc(hidden)]
+    pub fn blamed_server(&self) -> Option<Stop> {
+        let found = choose(&self.details.findings).earlier?;
+        // The stop of a panic is the panic itself, and a task may have exited by design.
+        let is_step = found.source != Source::Exit && self.verdict != Verdict::Panic;
+        let Stop { node, .. } =
+            found.stop.clone().filter(|stop| is_step && !is_client(&stop.node))?;
+        Some(Stop { node, at: found.at? })
+    }
+
     /// Adds findings about the failure, and updates the hint, the earlier violation and the debugger's stop.
     #[doc(hidden)]
     pub fn conclude(&mut self, new: impl IntoIterator<Item = Finding>) {

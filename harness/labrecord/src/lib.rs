@@ -21,6 +21,8 @@
 
 mod advice;
 mod explained;
+#[doc(hidden)]
+pub mod fields;
 pub mod finding;
 mod former_titles;
 mod layout;

@@ -8,6 +8,8 @@ mod describe;
 use serde::{Deserialize, Serialize};
 
 #[doc(inline)]
+pub use crate::fields::{Field, FieldChange};
+#[doc(inline)]
 pub use crate::raft::{Change, Elected, Extension, Restart, Role};
 use crate::report::Verdict;
 pub use crate::risk::{Jump, Risk, Sample};
@@ -82,13 +84,17 @@ pub struct Run {
     /// The extensions to basic Raft (Figure 2) that the servers may use. Rules that conflict with them are not checked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub extensions: Vec<Extension>,
+    /// The fields that the servers of all groups print in their `Debug`. Only failed runs have them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<Field>,
 }
 
 impl Run {
     /// The current format version. It changes whenever a field's name or meaning changes.
     ///
-    /// Version 1 differs only in that it has no groups, tracks or extensions, and its servers always run Raft.
-    pub const VERSION: u32 = 2;
+    /// Version 2 differs only in that it has no `fields`. Version 1 also has no groups, tracks or extensions, and its
+    /// servers always run Raft.
+    pub const VERSION: u32 = 3;
 
     /// Returns the track with this name, creating it if necessary. Tracks are drawn in creation order.
     pub fn track(&mut self, name: &str) -> &mut Track {

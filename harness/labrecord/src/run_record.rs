@@ -85,6 +85,9 @@ pub struct Details {
     /// The command that runs the long searches, if they could improve the report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deeper: Option<String>,
+    /// The blamed server's own fields, as the report shows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fields: Option<String>,
 }
 
 /// A reason outside the simulation why a run could not go on.

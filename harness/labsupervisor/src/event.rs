@@ -120,7 +120,7 @@ pub struct Failed {
     pub pending: Option<Pending>,
 }
 
-/// Follow-up work on a failure, which is left to another worker.
+/// Follow-up work on a failure.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Pending {
     /// A task appeared to be stuck, and a rerun must confirm this. It may be a false alarm: the first attempt may have
@@ -129,6 +129,9 @@ pub enum Pending {
     /// The failure has yet to be explained. Contains the warning to show if rerunning the seed produces a different
     /// run.
     Explanation(DoesNotRepeat),
+    /// The report is complete, except for the servers' fields. The same worker reads them next, and may die of a
+    /// solution's `Debug`. The report then stays as it is.
+    Fields,
 }
 
 /// A warning about a coding pattern that makes a solution slow. For each part of a lab, only the warning with the

@@ -8,6 +8,57 @@ pub mod names {
     pub use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
 }
 
+/// Selects how [`describe!`](crate::describe) prints a value, since a solution need not implement `Debug`. Method lookup
+/// tries the implementations for `Probe` before the one for `&Probe`.
+#[doc(hidden)]
+pub mod probe {
+    use std::fmt::{Debug, Write};
+
+    use labrt::guard::Guarded;
+
+    use crate::system::RaftServer;
+
+    pub struct Probe<'a, T>(pub &'a T);
+
+    pub trait WithDebug {
+        fn describe(&self, out: &mut dyn Write);
+    }
+
+    impl<T: Debug> WithDebug for Probe<'_, T> {
+        fn describe(&self, out: &mut dyn Write) {
+            // What was written before an error is still of use.
+            _ = write!(out, "{:?}", self.0);
+        }
+    }
+
+    pub trait Adapted {
+        fn describe(&self, out: &mut dyn Write);
+    }
+
+    impl<T: RaftServer> Adapted for Probe<'_, Guarded<T>> {
+        fn describe(&self, out: &mut dyn Write) {
+            self.0.describe(out);
+        }
+    }
+
+    pub trait WithoutDebug {
+        fn describe(&self, _out: &mut dyn Write) {}
+    }
+
+    impl<T> WithoutDebug for &Probe<'_, T> {}
+}
+
+/// Writes the `Debug` text of a solution's value to `out`, or nothing if its type has none.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! describe {
+    ($value:expr, $out:expr) => {{
+        #[allow(unused_imports, reason = "only one of the traits applies")]
+        use $crate::adapt::probe::{Adapted as _, Probe, WithDebug as _, WithoutDebug as _};
+        $crate::adapt::names::as_solution(|| (&Probe($value)).describe($out))
+    }};
+}
+
 /// Declares a wrapper that implements [`RaftServer`](crate::system::RaftServer) for a Raft type, as in
 /// `adapt_raft!(OurRaft, raft::Raft)`.
 ///
@@ -42,6 +93,10 @@ macro_rules! adapt_raft {
                     as_solution(|| self.0.view())
                 }
 
+                fn describe(&self, out: &mut dyn std::fmt::Write) {
+                    $crate::describe!(&self.0, out);
+                }
+
                 fn kill(&self) {
                     as_solution(|| self.0.kill());
                 }
@@ -65,6 +120,10 @@ macro_rules! adapt_server {
             fn raft(&self) -> std::sync::Arc<dyn $crate::system::RaftServer> {
                 let raft = $crate::adapt::names::Guarded::of_node(|| $raft(self.0.raft().clone()));
                 std::sync::Arc::new(raft)
+            }
+
+            fn describe(&self, out: &mut dyn std::fmt::Write) {
+                $crate::describe!(&self.0, out);
             }
 
             fn kill(&self) {

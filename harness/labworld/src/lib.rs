@@ -38,6 +38,8 @@ pub mod client;
 #[doc(hidden)]
 pub mod fault;
 #[doc(hidden)]
+pub mod fields;
+#[doc(hidden)]
 pub mod forced;
 pub mod group;
 mod hold_up;

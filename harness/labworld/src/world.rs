@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use labdisk::Persister;
 use labdisk::harness::Disk as _;
@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 
 use crate::choices::{Choices, Verb};
 use crate::client::Clients;
+use crate::fields::Sampler;
 use crate::group::{Group, Monitor, Observers, Program};
 use crate::measures::Measures;
 use crate::note::Note;
@@ -59,6 +60,7 @@ pub(crate) struct Shared {
     measures: Arc<Measures>,
     choices: Arc<Choices>,
     pub(crate) recording: Option<Arc<Recording>>,
+    sampler: OnceLock<Arc<Sampler>>,
     pub(crate) observers: Arc<Observers>,
     /// The names of all servers, in all groups.
     pub(crate) servers: Mutex<Vec<String>>,
@@ -121,6 +123,7 @@ impl World {
             measures,
             choices,
             recording,
+            sampler: OnceLock::new(),
             observers: Arc::default(),
             servers: Mutex::default(),
             disks: Mutex::default(),
@@ -376,6 +379,18 @@ impl World {
             }
         });
         Some(recording.add_group(group, servers))
+    }
+
+    /// Makes `sampler` read the fields of the servers that start from now on.
+    #[doc(hidden)]
+    pub fn sample_with(&self, sampler: &Arc<Sampler>) {
+        labrt::debugger::attach(self.shared.sampler.get_or_init(|| Arc::clone(sampler)).clone());
+    }
+
+    /// Returns the sampler, if this is the replay in which the servers' fields are read.
+    #[doc(hidden)]
+    pub fn sampler(&self) -> Option<&Sampler> {
+        self.shared.sampler.get().map(Arc::as_ref)
     }
 
     pub(crate) fn add_disk(&self, disk: Persister) -> Arc<Persister> {

@@ -8,6 +8,7 @@ import { readdirSync, existsSync, mkdirSync, readFileSync, statSync } from "node
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
+import { fields } from "./fields.mjs";
 import { blame, locks, reads, searching, selection, shards } from "./selection.mjs";
 
 const [folder, pictures] = process.argv.slice(2);
@@ -328,6 +329,7 @@ const special = {
     },
   },
   "fails_on_purpose.html": {
+    "lists the fields of every server, and steps through their changes": fields,
     async "opens on the span that its report quotes, and lists those steps"(tab, name) {
       await open(tab, name);
       const report = readFileSync(join(folder, "failed.txt"), "utf8");

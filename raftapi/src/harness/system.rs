@@ -3,6 +3,7 @@
 //! The tester does not depend on the student's crates, so editing one of them does not recompile it.
 //! `labsystem` implements these traits for the crates `raft` and `kvraft`, and passes the tester a [`System`].
 
+use std::fmt;
 use std::sync::Arc;
 
 use labrpc::{ClientEnd, Service};
@@ -61,6 +62,8 @@ pub trait RaftServer: Send + Sync {
     fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>);
     /// Returns its view of its own state, if it implements `view`.
     fn view(&self) -> Option<RaftView>;
+    /// Writes its `Debug` text, if it has one.
+    fn describe(&self, _out: &mut dyn fmt::Write) {}
     /// Stops the server.
     fn kill(&self);
 }
@@ -71,6 +74,8 @@ pub trait KvServer: Send + Sync {
     fn service(&self) -> Service;
     /// Returns the Raft below the service.
     fn raft(&self) -> Arc<dyn RaftServer>;
+    /// Writes its `Debug` text, if it has one.
+    fn describe(&self, _out: &mut dyn fmt::Write) {}
     /// Stops the service and its Raft.
     fn kill(&self);
 }
@@ -106,6 +111,10 @@ impl<T: RaftServer> RaftServer for Guarded<T> {
         self.enter().view()
     }
 
+    fn describe(&self, out: &mut dyn fmt::Write) {
+        self.enter().describe(out);
+    }
+
     fn kill(&self) {
         self.enter().kill();
     }
@@ -118,6 +127,10 @@ impl<T: KvServer> KvServer for Guarded<T> {
 
     fn raft(&self) -> Arc<dyn RaftServer> {
         self.enter().raft()
+    }
+
+    fn describe(&self, out: &mut dyn fmt::Write) {
+        self.enter().describe(out);
     }
 
     fn kill(&self) {

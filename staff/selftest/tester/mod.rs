@@ -6,6 +6,7 @@ mod causes;
 mod chance;
 mod drivers;
 mod failing;
+mod fields;
 mod guard;
 mod habits;
 mod histories;

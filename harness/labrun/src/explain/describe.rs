@@ -14,6 +14,7 @@ use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker;
 use labworld::Failure;
 
+use crate::explain::fields::Sampling;
 use crate::explain::{LONGEST_RECORDED, child, failures, notes};
 use crate::explore::search;
 use crate::method::Method;
@@ -72,20 +73,23 @@ impl TestCase {
         add_report(&mut record, run, failure, rerun);
         record.does_not_repeat = run.does_not_repeat.then(|| self.warning_of_chance(seed, &record));
 
-        let tell = |record: &RunRecord, pending| {
-            reporter.tell(Event::Failed(Box::new(Failed {
-                record: record.clone(),
-                which: which.to_owned(),
-                place: Some(place::file_line(self.test.place)),
-                replay: record.shrunk.as_ref().map(|shrunk| self.replay_command(shrunk, record)),
-                pending,
-            })));
+        let failed = |record: &RunRecord, pending| Failed {
+            record: record.clone(),
+            which: which.to_owned(),
+            place: Some(place::file_line(self.test.place)),
+            replay: record.shrunk.as_ref().map(|shrunk| self.replay_command(shrunk, record)),
+            pending,
         };
+        let tell =
+            |record: &_, pending| reporter.tell(Event::Failed(Box::new(failed(record, pending))));
         if !self.gives_only_verdicts(&options.settings) {
             // Report the verdict first, so that it is not lost if the analysis crashes or is interrupted.
             tell(&record, None);
-            self.explain_silently(seed, options, run, &mut record);
+            let sampling = self.explain_silently(seed, options, run, &mut record);
             tell(&record, None);
+            if let Some(sampling) = sampling {
+                reporter.sample_at_the_end(sampling, failed(&record, None));
+            }
         } else if run.cause == Some(Cause::StuckTask) {
             tell(&record, Some(Pending::Confirmation));
         } else {
@@ -138,7 +142,7 @@ impl TestCase {
         options: &RunOptions,
         run: &Run,
         record: &mut RunRecord,
-    ) {
+    ) -> Option<Sampling> {
         let is_reproducible = run.is_worth_analysing()
             && self.test.method == Method::Seeds
             && options.settings.engine == Engine::Simulated;
@@ -147,7 +151,7 @@ impl TestCase {
             && let Some(explained) = child::explain(record)
         {
             *record = explained;
-            return;
+            return None;
         }
         let muted = worker::mute();
         // `is_open` is `true` if the failure's reproducibility still has to be checked. `grade` sets `supervised` and
@@ -159,7 +163,7 @@ impl TestCase {
         if is_open && self.fails_by_chance(seed, options, run, tries) {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
         }
-        let shrunk = self.explain(seed, options, run, record);
+        let (shrunk, sampling) = self.explain(seed, options, run, record);
         if self.needs_stalls(seed, shrunk.as_ref().unwrap_or(options), run) {
             record.warnings.push(NEEDS_STALLS.to_owned());
         }
@@ -172,6 +176,7 @@ impl TestCase {
             worker::separate_output();
             self.play(seed, &RunOptions { quiet: options.quiet, ..shrunk });
         }
+        sampling
     }
 
     /// Returns `true` if a failed run passes without its stalls.

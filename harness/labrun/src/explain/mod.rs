@@ -5,6 +5,7 @@ mod child;
 mod deeper;
 mod describe;
 pub(crate) mod failures;
+pub(crate) mod fields;
 mod notes;
 pub(crate) mod record;
 mod scenario;
@@ -25,6 +26,7 @@ use labrt::sim::{self, Engine};
 use labsupervisor::worker;
 use labworld::report::Attachment;
 
+use self::fields::Sampling;
 use self::shrink::{Smaller, shrink};
 use crate::kit::Analysis;
 use crate::method::Method;
@@ -87,14 +89,15 @@ impl TestCase {
     }
 
     /// Adds an explanation to the run's record, in as much detail as the settings request. If the run is shrunk, this
-    /// method makes the record describe the shrunk run, and returns the shrunk run's options.
+    /// method makes the record describe the shrunk run, and returns the shrunk run's options. It also returns the replay
+    /// that reads the servers' fields, if there is to be one.
     pub(crate) fn explain(
         &self,
         seed: Seed,
         options: &RunOptions,
         run: &Run,
         record: &mut RunRecord,
-    ) -> Option<RunOptions> {
+    ) -> (Option<RunOptions>, Option<Sampling>) {
         let is_explicable = record.does_not_repeat.is_none() && !record.is_unwritten();
         // Shrink only ordinary seeded runs. Explorations and hunts do their own shrinking, and a replay is already
         // shrunk.
@@ -119,16 +122,18 @@ impl TestCase {
                 is_recorded(options, run) && when::is_feasible(run, Settings::ANALYSIS);
             deeper::add_commands(record, &options.settings, allowance.as_ref(), can_find_trigger);
         }
-        let mut page = None;
+        let mut analysed = None;
         if is_explicable {
-            page = guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
+            analysed =
+                guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
         }
+        let (page, sampling) = analysed.unzip();
         record.conclude(stack);
         when::admit_no_result(record, &options.settings, run);
         record.details.deeper.take_if(|_| record.does_not_repeat.is_some());
         let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         record.artefacts = artefacts::write(&self.name, seed, attachment.into_iter().chain(&page));
-        smaller.map(|smaller| smaller.options)
+        (smaller.map(|smaller| smaller.options), sampling.flatten())
     }
 
     /// Makes the record describe the shrunk run. The `rerun` command still reproduces the original run.
@@ -155,7 +160,7 @@ impl TestCase {
         run: &Run,
         record: &mut RunRecord,
         stack: &mut Option<Finding>,
-    ) -> Option<Attachment> {
+    ) -> Option<(Attachment, Option<Sampling>)> {
         if !is_recorded(options, run) {
             return None;
         }
@@ -216,6 +221,9 @@ impl TestCase {
         // Suggest where to stop in a debugger only for lab tests, because only the labs have `cargo debug`.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
         let stops = can_stop.then(|| Stops::of(&recording)).flatten();
+        let suspect = stops.as_ref().and_then(|stops| stops.server.clone());
+        let has_fields = can_stop
+            && (recording.is_raft() || recording.groups.iter().any(|group| group.run.is_raft()));
 
         let scenarios =
             recording.tracks.iter().find(|track| is_same && track.name == SCENARIO).cloned();
@@ -251,7 +259,10 @@ impl TestCase {
         record.lost.take_if(|_| !has_moment);
         // Use a different name for a replay's timeline, so that it does not overwrite the original failure's.
         let ending = if options.settings.replay.is_some() { "replay.html" } else { "html" };
-        Some(Attachment { what: "timeline", ending, text })
+        let page = Attachment { what: "timeline", ending, text };
+        let blamed = record.blamed_server().or(suspect);
+        let sampling = has_fields.then(|| Sampling::new(self, seed, options, run, blamed, &page));
+        Some((page, sampling))
     }
 }
 

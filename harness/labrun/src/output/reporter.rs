@@ -8,12 +8,13 @@ use std::{mem, process};
 use labrecord::standing::Scores;
 use labrecord::{Answer, Cause, Rendered, RunRecord};
 use labsupervisor::arguments::{self, Arguments};
-use labsupervisor::event::Event;
+use labsupervisor::event::{Event, Failed};
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::worker::{self, Link};
 use labsupervisor::{clock, report, terminal};
 use parking_lot::Mutex;
 
+use crate::explain::fields::Sampling;
 use crate::run::name;
 use crate::settings::{Settings, variables};
 
@@ -22,8 +23,9 @@ const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, because the 
 
 /// The destination of a scenario's results. Dropping it marks the end of the scenario.
 pub(crate) enum Reporter {
-    /// Results are sent to the `cargo test` supervisor that started this process.
-    Session(&'static Link),
+    /// Results are sent to the `cargo test` supervisor that started this process. The second field is set
+    /// once a failure waits for its servers' fields.
+    Session(&'static Link, RefCell<Option<Box<(Sampling, Failed)>>>),
     /// Results are sent to the `grade` command that started this process. `grade` receives each seed's record, but no
     /// events.
     Order(&'static Link),
@@ -37,7 +39,7 @@ impl Reporter {
             return worker::connect().map(Reporter::Order);
         }
         if variables::is_set("LAB_SUPERVISOR") {
-            return worker::connect().map(Reporter::Session);
+            return worker::connect().map(|link| Reporter::Session(link, RefCell::default()));
         }
         terminal::detect(None);
         Ok(Reporter::Plain(Box::default()))
@@ -45,16 +47,24 @@ impl Reporter {
 
     pub(crate) fn tell(&self, event: Event) {
         match self {
-            Reporter::Session(link) => link.send(&event),
+            Reporter::Session(link, _) => link.send(&event),
             Reporter::Order(_) => {}
             Reporter::Plain(outcome) => outcome.borrow_mut().add(event),
+        }
+    }
+
+    /// Adds the servers' fields to a failure when the scenario has ended, and its record has been kept. A solution's
+    /// `Debug` can abort the process, so this does nothing unless `cargo test` supervises it.
+    pub(crate) fn sample_at_the_end(&self, sampling: Sampling, failed: Failed) {
+        if let Reporter::Session(_, last) = self {
+            last.replace(Some(Box::new((sampling, failed))));
         }
     }
 
     /// Returns `true` if each seed's output needs a heading, because the user may see several seeds' output in a row.
     pub(crate) fn shows_output_of(&self, seeds: usize) -> bool {
         let is_shown = match self {
-            Reporter::Session(link) => {
+            Reporter::Session(link, _) => {
                 link.job.session.as_ref().is_some_and(|session| !session.is_captured)
             }
             Reporter::Order(_) => false,
@@ -84,6 +94,11 @@ impl Reporter {
 
 impl Drop for Reporter {
     fn drop(&mut self) {
+        if let Reporter::Session(link, last) = self
+            && let Some((sampling, failed)) = last.take().map(|last| *last)
+        {
+            sampling.complete(failed, link);
+        }
         match self {
             Reporter::Plain(outcome) => print(outcome.get_mut()),
             _ => self.tell(Event::Ended),

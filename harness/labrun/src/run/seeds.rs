@@ -111,7 +111,7 @@ impl TestCase {
             reporter.tell(Event::OtherRuns(phrase));
         }
         let only_explains =
-            matches!(&reporter, Reporter::Session(link) if !link.job.order.seeds.is_empty());
+            matches!(&reporter, Reporter::Session(link, _) if !link.job.order.seeds.is_empty());
         if only_explains {
             // This worker only reruns a failed seed to explain the failure. The worker that first ran the seed has
             // already written the log and stored the record.
@@ -127,7 +127,7 @@ impl TestCase {
                 link.send(&Answer::About(self.about()));
                 link.job.order.seeds.clone()
             }
-            Reporter::Session(link) if only_explains => link.job.order.seeds.clone(),
+            Reporter::Session(link, _) if only_explains => link.job.order.seeds.clone(),
             _ if self.test.method == Method::Seeds => settings.seeds_of(&self.name).collect(),
             // An exploration or a hunt derives all its runs from one seed.
             _ => settings.seeds_of(&self.name).take(1).collect(),

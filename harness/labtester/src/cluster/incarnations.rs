@@ -1,8 +1,9 @@
 //! Starts a cluster's servers, and reports their crashes, restarts and other faults to the checker and the recorder.
 
 use std::any::Any;
-use std::sync::Arc;
+use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use labrpc::Service;
 use labrt::channel::{self, Sender};
@@ -10,6 +11,7 @@ use labrt::dying::run_owned;
 use labrt::node::{Killed, Node};
 use labrt::sim;
 use labrt::time::Duration;
+use labworld::fields::{self, Layer};
 use labworld::{Env, Monitor, Program, Running};
 use raftapi::{ApplyMsg, Persister, ServerId};
 
@@ -87,6 +89,29 @@ impl Running for Incarnation {
     }
 }
 
+/// An incarnation whose fields are sampled. The references are weak, so that sampling does not delay its destructors.
+struct Sampled {
+    raft: Weak<dyn RaftServer>,
+    kv: Option<Weak<dyn KvServer>>,
+}
+
+impl fields::Source for Sampled {
+    fn describe(&self, layer: Layer, out: &mut dyn fmt::Write) {
+        match layer {
+            Layer::Raft if let Some(raft) = self.raft.upgrade() => raft.describe(out),
+            Layer::Service if let Some(kv) = self.kv.as_ref().and_then(Weak::upgrade) => {
+                kv.describe(out);
+            }
+            _ => {}
+        }
+    }
+
+    fn term(&self) -> Option<u64> {
+        let (term, _) = self.raft.upgrade()?.get_state();
+        Some(term.0)
+    }
+}
+
 /// Implements `Program` and `Monitor` for a cluster. The cluster's server group uses these traits to start servers and
 /// to tell the cluster about faults.
 pub(super) struct Owner(pub(super) WeakCluster);
@@ -140,8 +165,13 @@ impl Monitor for Owner {
 
     fn runs(&self, server: ServerId, running: &Arc<dyn Running>) {
         let running: &dyn Any = &**running;
-        let Incarnation { node, raft, .. } = running.downcast_ref().expect("`boot` made it");
-        self.cluster().recorder().runs(server, node, Arc::clone(raft));
+        let Incarnation { node, raft, kv, .. } = running.downcast_ref().expect("`boot` made it");
+        let cluster = self.cluster();
+        cluster.recorder().runs(server, node, Arc::clone(raft));
+        if let Some(sampler) = cluster.group().world().sampler() {
+            let (raft, kv) = (Arc::downgrade(raft), kv.as_ref().map(Arc::downgrade));
+            sampler.add(node, Box::new(Sampled { raft, kv }));
+        }
     }
 
     fn is_up(&self, server: ServerId) {

@@ -1,0 +1,239 @@
+//! The servers' own fields, as their `Debug` prints them, and the lines that a report shows of them.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use serde::{Deserialize, Serialize};
+
+use crate::layout::labelled_line;
+use crate::stop::Stop;
+use crate::time::{Micros, seconds};
+use crate::words::clip;
+
+/// The names of a service's fields begin with this.
+pub const SERVICE: &str = "service";
+
+const MOST_LINES: usize = 8;
+
+/// More fields than this never fit.
+const MOST_FIELDS: usize = 40;
+
+const LONGEST_VALUE: usize = 40;
+
+/// Times that are closer than this count as the same, since a report shows milliseconds.
+const EXACT: Micros = 1_000;
+
+/// The fields that a report leaves out: the server's settings, and what its other lines show better.
+const HIDDEN: [&str; 7] =
+    ["me", "servers", "peers", "max_raft_state", "current_term", "log", "entries"];
+
+/// The other fields of `RaftView`. The timeline shows them anyway, so they only get the room that is left.
+const IN_VIEW: [&str; 4] = ["role", "voted_for", "commit_index", "last_applied"];
+
+/// The history of one field of a server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Field {
+    /// The server's name, such as `S1` or `G2.S0`.
+    pub node: String,
+    /// A path, such as `match_index[2]` or `service.last_seq`.
+    pub name: String,
+    /// The values that it took, in order.
+    pub changes: Vec<FieldChange>,
+}
+
+/// A change of a [`Field`], which happened at some time from `after` to `at`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FieldChange {
+    /// The previous value is known to have lasted until then.
+    pub after: Micros,
+    /// When the new value was first seen.
+    pub at: Micros,
+    /// The server's term at that time.
+    pub term: u64,
+    /// The new value, shortened if it is long. `None` if the field no longer exists, or can no longer be read.
+    pub value: Option<String>,
+}
+
+/// The value that a field had at the time of a report.
+struct Held<'a> {
+    name: &'a str,
+    value: &'a str,
+    since: &'a FieldChange,
+    /// The time until which it is known to have lasted.
+    until: Micros,
+    /// Whether the field has this value on all servers, throughout the run.
+    is_constant: bool,
+}
+
+/// Returns the text of a report's `fields` lines, or `None` if the server has no field that changes.
+pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
+    let is_shown =
+        |field: &&Field| field.node == blamed.node && !HIDDEN.contains(&last_name(&field.name));
+    let own: Vec<_> = fields.iter().filter(is_shown).collect();
+    // If a change may have come before or after the blamed step, go back to when the values are known.
+    let changes = own.iter().flat_map(|field| &field.changes);
+    let later = changes.filter(|change| change.at > blamed.at && change.value.is_some());
+    let known = later.map(|change| change.after).fold(blamed.at, Micros::min);
+
+    let constants = constants(fields);
+    let is_constant = |field: &Field| constants[&*field.name].is_some();
+    let mut held: Vec<_> =
+        own.iter().filter_map(|field| Held::of(field, known, is_constant(field))).collect();
+    // The server may have crashed earlier, or have held its lock ever since.
+    let at = held.iter().map(|held| held.until).max()?.min(known);
+    held.retain(|held| held.until >= at);
+    // A plain constant may be a field that the solution never updates.
+    held.retain(|held| !held.is_constant || !held.name.contains('.') && !held.value.contains(' '));
+    held.iter().find(|held| !held.is_constant)?;
+
+    let heading = format!("of {} at {}, each unchanged since:", blamed.node, seconds(at));
+    let mut shown = Vec::new();
+    for candidate in by_importance(&held).into_iter().take(MOST_FIELDS) {
+        shown.push(candidate);
+        if labelled_line("", &text(&heading, &shown, held.len())).lines().count() > MOST_LINES {
+            shown.pop();
+        }
+    }
+    Some(text(&heading, &shown, held.len()))
+}
+
+impl<'a> Held<'a> {
+    /// Returns the field's value at a time. If the server was down, this is the last value before its crash.
+    fn of(field: &'a Field, at: Micros, is_constant: bool) -> Option<Held<'a>> {
+        let place =
+            field.changes.iter().rposition(|change| change.at <= at && change.value.is_some())?;
+        let since = &field.changes[place];
+        let until = field.changes.get(place + 1).map_or(Micros::MAX, |next| next.after);
+        Some(Held { name: &field.name, value: since.value.as_deref()?, since, until, is_constant })
+    }
+
+    /// Returns when the field took its value, and in which term.
+    fn date(&self) -> String {
+        let FieldChange { after, at, term, .. } = *self.since;
+        let start =
+            if at - after < EXACT { String::new() } else { seconds(after).replace(" s", "-") };
+        format!("{start}{} T{term}", seconds(at))
+    }
+}
+
+fn last_name(path: &str) -> &str {
+    let without_index = path.split('[').next().unwrap_or(path);
+    without_index.rsplit('.').next().unwrap_or(path)
+}
+
+/// Returns the value of each name that only ever has one, and `None` for the other names.
+fn constants(fields: &[Field]) -> BTreeMap<&str, Option<&str>> {
+    let mut constants = BTreeMap::new();
+    for field in fields {
+        let mut values =
+            field.changes.iter().filter_map(|change| change.value.as_deref()).peekable();
+        let constant = constants.entry(&*field.name).or_insert(values.peek().copied());
+        // An entry of a collection also changes by being added.
+        constant
+            .take_if(|constant| field.name.contains('[') || values.any(|value| value != *constant));
+    }
+    constants
+}
+
+/// Orders the fields so that every collection gets its first item before any gets its second. A wrong field has usually
+/// failed to change, so older values come first.
+fn by_importance<'a>(held: &'a [Held<'a>]) -> Vec<&'a Held<'a>> {
+    let mut ordered: Vec<_> = held.iter().collect();
+    ordered.sort_by_key(|held| held.since.at);
+
+    let mut counts = BTreeMap::new();
+    let mut ranked = Vec::new();
+    for held in ordered {
+        let count = counts.entry(held.name.split('[').next()).or_insert(0);
+        *count += 1;
+        let depth =
+            held.name.trim_start_matches(SERVICE).trim_start_matches('.').matches('.').count();
+        let is_in_view = IN_VIEW.contains(&held.name);
+        ranked.push(((held.is_constant, is_in_view, *count + depth), held));
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, held)| held).collect()
+}
+
+/// Lists fields by date, under a heading. `all` is the number of fields, including those that are not shown.
+fn text(heading: &str, shown: &[&Held<'_>], all: usize) -> String {
+    let mut shown = shown.to_vec();
+    shown.sort_by_cached_key(|held| (held.since.at / EXACT, held.date(), held.name));
+
+    let mut text = heading.to_owned();
+    if shown.len() < all {
+        _ = write!(text, " ({} more in the timeline)", all - shown.len());
+    }
+    for same_date in shown.chunk_by(|a, b| a.date() == b.date()) {
+        _ = write!(text, "\n  {} ", same_date[0].date());
+        for Held { name, value, .. } in same_date {
+            _ = write!(text, " {name}={}", clip(value, LONGEST_VALUE));
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A field of S0. The times are in milliseconds, and an empty value means that the field is gone.
+    fn field(name: &str, changes: &[(Micros, Micros, &str)]) -> Field {
+        let change = |&(after, at, value): &(Micros, Micros, &str)| FieldChange {
+            after: after * 1000,
+            at: at * 1000,
+            term: at / 100,
+            value: (!value.is_empty()).then(|| value.to_owned()),
+        };
+        Field {
+            node: "S0".to_owned(),
+            name: name.to_owned(),
+            changes: changes.iter().map(change).collect(),
+        }
+    }
+
+    fn at_one_second(fields: &[Field]) -> Option<String> {
+        summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 })
+    }
+
+    #[test]
+    fn each_value_has_its_date_or_an_interval() {
+        let fields = [
+            field("me", &[(0, 0, "S0")]),
+            field("votes", &[(0, 0, "0"), (480, 520, "3"), (1100, 1100, "0")]),
+            field("match_index[1]", &[(300, 300, "7")]),
+            field("match_index[2]", &[(300, 300, "7"), (400, 400, "")]),
+        ];
+        let expected = "of S0 at 1.000 s, each unchanged since:\n  0.300 s T3  match_index[1]=7\n  0.480-0.520 s T5  votes=3";
+        assert_eq!(at_one_second(&fields).unwrap(), expected);
+        assert_eq!(at_one_second(&[field("limit", &[(0, 0, "5")])]), None);
+    }
+
+    #[test]
+    fn a_change_around_the_blamed_step_moves_the_time_back() {
+        let text = at_one_second(&[field("votes", &[(0, 0, "0"), (900, 1200, "1")])]).unwrap();
+        assert!(text.starts_with("of S0 at 0.900 s") && text.ends_with("votes=0"), "{text}");
+    }
+
+    #[test]
+    fn a_server_that_is_down_is_shown_before_its_crash() {
+        let text =
+            at_one_second(&[field("votes", &[(0, 0, "0"), (200, 200, "1"), (700, 700, "")])]);
+        assert!(text.unwrap().starts_with("of S0 at 0.700 s"));
+    }
+
+    #[test]
+    fn a_large_collection_does_not_displace_other_fields() {
+        let mut fields: Vec<_> =
+            (1..30).map(|n| field(&format!("values[{n}]"), &[(n, n, "text")])).collect();
+        fields.push(field("pending", &[(0, 0, "false"), (900, 900, "true")]));
+        let text = at_one_second(&fields).unwrap();
+        assert_eq!(text.lines().count(), MOST_LINES);
+        assert!(
+            text.contains("values[1]=")
+                && text.contains("pending=true")
+                && text.contains("(23 more"),
+            "{text}"
+        );
+    }
+}

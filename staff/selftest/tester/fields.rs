@@ -1,0 +1,223 @@
+//! Tests of the servers' own fields, in a report and in the timeline.
+
+#![expect(clippy::redundant_closure, reason = "`fails` finds its test by the name of the closure")]
+
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, fmt, fs, hint};
+
+use labrpc::Service;
+use labrt::sync::Mutex;
+use labrt::time::Instant;
+use labrunner::Lab;
+use labsystem::SYSTEM;
+use labtester::system::{RaftServer, System};
+use labtester::{Cluster, Failure};
+use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
+use testkit::printed;
+
+use super::ms;
+use crate::child::{fails, root};
+
+/// Selects what the `Debug` of [`Printer`] does.
+const DEBUG: &str = "SELFTEST_DEBUG";
+
+/// The reference, with some fields of its own.
+struct Printer {
+    raft: Arc<dyn RaftServer>,
+    own: Mutex<Own>,
+}
+
+#[derive(Debug, Default)]
+struct Own {
+    commands: usize,
+    last_command: Option<Instant>,
+}
+
+#[expect(clippy::missing_fields_in_debug, clippy::recursive_format_impl, reason = "under test")]
+impl fmt::Debug for Printer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut with_ballast = |bytes| {
+            f.debug_struct("Printer")
+                .field("own", &self.own)
+                .field("ballast", &vec![200_u8; bytes])
+                .finish()
+        };
+        match &*env::var(DEBUG).unwrap_or_default() {
+            "large" => with_ballast(100_000),
+            "huge" => with_ballast(10 << 20),
+            "locks" => self.own.lock().fmt(f),
+            "panics" => panic!("in Debug"),
+            "recurses" => write!(f, "{self:?}").and_then(|()| f.write_str(".")),
+            "writes" => loop {
+                _ = f.write_str(&"x".repeat(1000));
+            },
+            "spins" => loop {
+                hint::spin_loop();
+            },
+            "sleeps" => {
+                labrt::time::sleep(ms(1));
+                self.own.fmt(f)
+            }
+            "crawls" => {
+                #[expect(clippy::disallowed_methods, reason = "the mistake under test")]
+                std::thread::sleep(ms(100));
+                self.own.fmt(f)
+            }
+            _ => self.own.fmt(f),
+        }
+    }
+}
+
+impl RaftServer for Printer {
+    fn service(&self) -> Service {
+        self.raft.service()
+    }
+
+    fn get_state(&self) -> (Term, bool) {
+        self.raft.get_state()
+    }
+
+    fn start(&self, command: Vec<u8>) -> Result<EntryId, NotLeader> {
+        let id = self.raft.start(command)?;
+        let mut own = self.own.lock();
+        own.commands += 1;
+        own.last_command = Some(Instant::now());
+        Ok(id)
+    }
+
+    fn snapshot(&self, index: LogIndex, snapshot: Vec<u8>) {
+        self.raft.snapshot(index, snapshot);
+    }
+
+    fn view(&self) -> Option<RaftView> {
+        self.raft.view()
+    }
+
+    fn describe(&self, out: &mut dyn fmt::Write) {
+        match &*env::var(DEBUG).unwrap_or_default() {
+            "missing" => labtester::describe!(&self.raft, out),
+            "reference" => self.raft.describe(out),
+            _ => labtester::describe!(self, out),
+        }
+    }
+
+    fn kill(&self) {
+        self.raft.kill();
+    }
+}
+
+const PRINTERS: System = System {
+    raft: |peers, me, disk, apply| {
+        Arc::new(Printer { raft: (SYSTEM.raft)(peers, me, disk, apply), own: Mutex::default() })
+    },
+    ..SYSTEM
+};
+
+const LAB: Lab = Lab::new(PRINTERS, "self", "printers");
+
+/// Gives the leader a command after its clock has jumped ahead, and blames it a second later.
+fn blame_the_leader(cluster: &Cluster) {
+    let leader = cluster.expect_one_leader();
+    let node = cluster.running(leader).unwrap().node.clone();
+    node.set_clock_rate(1.5);
+    node.skip_wait(ms(40));
+    cluster.sleep(ms(300));
+    cluster.propose(leader).unwrap();
+    let at = labrecord::model::seconds(labrecord::model::micros(labrt::sim::elapsed()));
+    cluster.sleep(Duration::from_secs(1));
+    Failure::safety("something").servers([leader]).observed(format!("proposed at {at}")).raise()
+}
+
+/// Returns the text that follows a label, up to the next label.
+fn section<'a>(report: &'a str, label: &str) -> Vec<&'a str> {
+    let mut lines = report.lines().skip_while(|line| !line.starts_with(&format!("  {label} ")));
+    let first = lines.next();
+    let rest = lines.take_while(|line| line.starts_with("   "));
+    first.into_iter().chain(rest).map(|line| line[labrecord::LABELS..].trim()).collect()
+}
+
+fn page_of(report: &str) -> timeline::Run {
+    let page = fs::read_to_string(root().join(section(report, "timeline")[0])).unwrap();
+    timeline::run_of_file(&page).unwrap()
+}
+
+#[test]
+fn a_field_is_dated_and_an_instant_is_in_the_time_of_the_timeline() {
+    for debug in ["derived", "locks"] {
+        let report = printed(fails(LAB, &[(DEBUG, debug)], |cluster| blame_the_leader(cluster)));
+        let at = section(&report, "observed")[0].strip_prefix("proposed at ").unwrap();
+        let expected = format!("{at} T1  commands=1 last_command=Some(Instant({at}))");
+        assert_eq!(section(&report, "fields")[1..], [expected], "{report}");
+        assert_eq!(
+            page_of(&report).fields.iter().filter(|field| field.name == "commands").count(),
+            3
+        );
+    }
+}
+
+#[test]
+fn a_large_state_is_dated_by_an_interval() {
+    let report = printed(fails(LAB, &[(DEBUG, "large")], |cluster| blame_the_leader(cluster)));
+    let at = section(&report, "observed")[0].strip_prefix("proposed at ").unwrap();
+    let line = section(&report, "fields").into_iter().find(|line| line.contains("own.commands=1"));
+    let (from, to) = line.and_then(|line| line.split_once('-')).expect(&report);
+    assert!(from <= at && at <= to, "{report}");
+}
+
+#[test]
+fn the_fields_of_the_reference_fit_in_eight_lines() {
+    let report = printed(fails(LAB, &[(DEBUG, "reference")], |cluster| blame_the_leader(cluster)));
+    let lines = section(&report, "fields");
+    assert!((2..=8).contains(&lines.len()), "{report}");
+    assert!(
+        lines.concat().contains(".match_index=i1") && !lines.concat().contains("persister"),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_bad_debug_changes_nothing() {
+    let outcome = |debug| {
+        let scratch = tempfile::tempdir().unwrap();
+        let records = scratch.path().join("records.jsonl");
+        let variables = [(DEBUG, debug), ("LAB_RECORDS", records.to_str().unwrap())];
+        let printed = printed(fails(LAB, &variables, |cluster| blame_the_leader(cluster)));
+        let report = printed[printed.find("\n---- ").unwrap()..].to_owned();
+        let record: labrun::Record =
+            serde_json::from_str(&fs::read_to_string(records).unwrap()).unwrap();
+        (page_of(&report), report, record.trace, record.verdict)
+    };
+    let missing = outcome("missing");
+    assert!(missing.0.fields.is_empty() && section(&missing.1, "fields").is_empty());
+    for debug in ["huge", "panics", "recurses", "writes", "spins", "sleeps", "crawls"] {
+        let bad = outcome(debug);
+        assert_eq!(bad.1, missing.1, "{debug}");
+        assert!(bad == missing, "{debug}");
+    }
+}
+
+#[test]
+fn a_passing_run_is_not_sampled() {
+    let mut command = crate::child::GRADED.command();
+    command.args(["raft_3A::initial_election", "--exact", "--nocapture"]);
+    let output =
+        command.envs([("LAB_TRACE", "always"), ("LAB_SEED", "0xf1e1d5")]).output().unwrap();
+    assert_eq!(page_of(&printed(output)).fields, []);
+}
+
+#[test]
+fn a_liveness_failure_shows_the_server_that_is_behind() {
+    let report = printed(fails(LAB, &[(DEBUG, "reference")], |cluster| {
+        let leader = cluster.expect_one_leader();
+        let follower = cluster.after(leader, 1);
+        cluster.disconnect(follower);
+        cluster.expect_agreement_of(2);
+        Failure::liveness("behind")
+            .servers([follower, leader])
+            .observed(follower.to_string())
+            .raise()
+    }));
+    let heading = format!("of {} at", section(&report, "observed")[0]);
+    assert!(section(&report, "fields")[0].starts_with(&heading), "{report}");
+}
