@@ -14,8 +14,8 @@ export async function fields(tab) {
   assert.ok(await tab.evaluate(() => document.getElementById("fields").scrollWidth <= document.getElementById("fields").clientWidth));
 
   const [node] = (await tab.locator("#fields caption").first().textContent()).split(":");
-  const { changes } = await tab.evaluate((node) => app.recording.run.fields.find((f) => f.node === node && f.name === "election_deadline"), node);
-  const row = tab.locator("#fields table").first().locator(".field", { hasText: "election_deadline" });
+  const { changes } = await tab.evaluate((node) => app.recording.run.fields.find((f) => f.node === node && f.name === "timer_deadline"), node);
+  const row = tab.locator("#fields table").first().locator(".field", { hasText: "timer_deadline" });
   const shown = async () => [await tab.evaluate(() => app.t), await row.locator("td").first().textContent()];
   await tab.evaluate((t) => app.goTime(t), changes[0].at);
   await drawn(tab);

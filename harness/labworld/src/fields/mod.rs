@@ -24,7 +24,7 @@ use self::server::{Broken, Server};
 const BYTES_PER_STEP: i64 = 200;
 
 /// The most that either earns in a run. A long run costs less per step to analyse, since only its end is recorded.
-const BYTES_PER_RUN: i64 = 20 << 20;
+const BYTES_PER_RUN: i64 = 6 << 20;
 
 /// The credit at the start, so that no sample of a short run is skipped.
 const CREDIT: i64 = 256 << 10;
