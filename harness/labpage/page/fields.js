@@ -20,6 +20,11 @@ function fieldAt({ changes }, t) {
   return { n, previous: changes[n - 1], latest: changes[n], next: changes[n + 1] };
 }
 
+/** @param {Field} field */
+function isConstant({ changes }) {
+  return changes.every(({ value }) => value === null || value === changes[0].value);
+}
+
 /**
  * Formats the date of a change as the report does: as an interval, unless it is known to a millisecond.
  * @param {FieldChange} change
@@ -102,11 +107,14 @@ function drawFields(app) {
   const members = app.group.members;
   const sections = members.toSorted((a, b) => Number(b === app.server) - Number(a === app.server)).map((server) => {
     const node = peers[server];
-    const rows = fields.filter((field) => field.node === node).flatMap((field) => fieldRows(app, server, field));
+    // Fields that never change come last.
+    const own = fields.filter((field) => field.node === node).sort((a, b) => Number(isConstant(a)) - Number(isConstant(b)));
+    const rows = own.flatMap((field) => fieldRows(app, server, field));
     const heading = make("caption", "", `${node}: ${rows.length ? "each value, and since when it is unchanged" : "no fields here"}`);
     return make("table", "facts fields mono", heading, ...rows);
   });
   panel.replaceChildren(...sections);
   const focused = [...panel.querySelectorAll("a")].find((a) => a.dataset.focus === focus);
-  focused?.focus();
+  if (focused) focused.focus();
+  else panel.querySelector("[aria-expanded=true]")?.scrollIntoView({ block: "nearest" });
 }
