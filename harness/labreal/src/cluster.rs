@@ -204,7 +204,7 @@ impl Cluster {
                 line.clear();
             }
             let known = &mut state.lock().servers[server];
-            *known = Server { last_status: known.status.clone(), ..Server::default() };
+            *known = Server { last_status: known.last_status.clone(), ..Server::default() };
         });
         *process = Some(Process { child, listener });
         Ok(())

@@ -56,7 +56,7 @@ pub(crate) struct Server {
     pub(crate) addresses: Option<(SocketAddr, SocketAddr)>,
     pub(crate) paused: bool,
     pub(crate) status: Status,
-    /// The last status that the server's previous process reported.
+    /// The last status that any of the server's processes reported. A process can end before it reports one.
     pub(crate) last_status: Status,
 }
 
@@ -103,6 +103,7 @@ impl State {
             }
             Event::Status(status) => {
                 let Status { term, leads, .. } = status;
+                self.servers[me].last_status = status.clone();
                 self.servers[me].status = status;
                 if !leads || *self.leaders.entry(term).or_insert(me) == me {
                     return;

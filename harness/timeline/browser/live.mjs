@@ -109,6 +109,8 @@ try {
   await tab.waitForFunction(() => document.querySelector("#log-rows b:nth-of-type(2) + .entry"));
   await button("kill/0").click();
   await role(0, "down");
+  // So does one that ends again before it has reported anything.
+  for (const action of ["restart/0", "kill/0"]) await fetch(url + action, { method: "POST" });
   await tab.reload();
   await role(0, "down");
   assert.match(await logOf(0), /class="entry/);
