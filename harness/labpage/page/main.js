@@ -209,6 +209,9 @@ class App {
     const at = this.comparison?.at;
     if (at === undefined) return;
     this.near(at);
+    // If the other run acts first, its lanes may be out of view, so this run's mark must not be.
+    const own = this.comparison.here?.at;
+    if (own > this.view.lastTime) this.view.frame(at, own);
     this.goTime(at);
   }
 

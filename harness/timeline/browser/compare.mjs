@@ -104,6 +104,16 @@ async function aChangedLinkIsDescribedInWords() {
   assert.equal(await tab.evaluate(() => window.app.t), cut.at, "the page opens at the difference");
 }
 
+async function thisRunsDifferenceIsInViewIfTheOtherActsEarlier() {
+  const run = recorded("figure-8");
+  const other = changed(run, ({ events }) => {
+    events.splice(events.findIndex(({ at }) => at > 1000), 0, { at: 1000, what: { fault: "pause S0" } });
+  });
+  await compare("early", run, other);
+  const [own, from, to] = await tab.evaluate(() => [window.app.comparison.here.at, window.app.view.firstTime, window.app.view.lastTime]);
+  assert.ok(own > 100e3 && from < 1000 && own < to, `${own} is not between ${from} and ${to}`);
+}
+
 async function equalRunsHaveNoDifference() {
   const run = recorded("stale-read");
   assert.match(await compare("equal", run, run), /have the same \d+ events/);
@@ -113,7 +123,10 @@ async function equalRunsHaveNoDifference() {
 
 try {
   if (pictures) mkdirSync(pictures, { recursive: true });
-  for (const test of [twoFailingRunsShowAllTheirViolations, aChangedLinkIsDescribedInWords, equalRunsHaveNoDifference]) {
+  const tests = [
+    twoFailingRunsShowAllTheirViolations, aChangedLinkIsDescribedInWords, thisRunsDifferenceIsInViewIfTheOtherActsEarlier, equalRunsHaveNoDifference,
+  ];
+  for (const test of tests) {
     await test();
     assert.deepEqual(errors, []);
     console.log(`ok ${test.name}`);
