@@ -16,11 +16,24 @@ function plain(text) {
 }
 
 /**
+ * Returns whether a moment has everything that a query quotes, with the quotes. The command `"2"` is not any 2.
+ * @param {Moment} moment
+ * @param {string} query
+ */
+function hasQuotations(moment, query) {
+  const quotations = query.toLowerCase().match(/"\w+"/g) ?? [];
+  return quotations.every((quotation) => printed(moment).toLowerCase().includes(quotation));
+}
+
+/**
  * Returns everything that the page prints about a moment.
  * @param {Moment} moment
  */
-function printed({ recording, at, sentence, message }) {
+function printed({ recording, at, sentence, message, server, event }) {
   const line = `${seconds(at)} ${sentence}`;
+  if (recording.run.events[event]?.what.state?.role === "leader") {
+    return `${line} | T${recording.states.at(server, event).term} leads`; // the label of its lane
+  }
   if (!message) return line;
   const call = recording.run.calls[message.call];
   const leg = message.reply ? call.reply : call.request;
@@ -38,7 +51,8 @@ let lastSearch = { query: "", found: [] };
 function search({ recording, query }) {
   if (query !== lastSearch.query) {
     const wanted = plain(query).trim();
-    lastSearch = { query, found: recording.moments.filter((m) => (m.searchable ??= plain(printed(m))).includes(wanted)) };
+    const similar = recording.moments.filter((m) => (m.searchable ??= plain(printed(m))).includes(wanted));
+    lastSearch = { query, found: similar.filter((m) => hasQuotations(m, query)) };
   }
   return lastSearch.found;
 }

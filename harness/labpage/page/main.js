@@ -105,6 +105,7 @@ class App {
 
   /// Selects a moment, and brings it into view.
   stop(moment, margin) {
+    if (this.playing) this.togglePlay(); // its next frame would end the selection
     this.t = moment.at;
     this.selected = moment;
     this.server = moment.place.server ?? this.server;

@@ -196,12 +196,14 @@ function addEvents({ run }, add) {
  * @param {Recording} recording
  * @param {Add} add
  */
-function addMessages({ messages }, add) {
+function addMessages({ run, messages }, add) {
+  // An arrival precedes the events of its microsecond, since it may have caused them.
+  const before = (/** @type {number} */ at) => partition(run.events, isAfter(at - 1)) - 1;
   for (const message of messages) {
     const { from, to, reply, sent, arrived, fate, copies } = message;
     if (!reply || fate !== "usual" || arrived === undefined) add(sent, "sends", { server: from, message });
-    if (arrived !== undefined && (reply || fate === "late")) add(arrived, "receives", { server: to, message });
-    for (const at of copies) add(at, "copy", { server: to, message });
+    if (arrived !== undefined && (reply || fate === "late")) add(arrived, "receives", { server: to, message, cursor: before(arrived) });
+    for (const at of copies) add(at, "copy", { server: to, message, cursor: before(at) });
   }
 }
 

@@ -86,14 +86,15 @@ function isArrivalAfter(t) {
 
 /**
  * Returns the message with which a server broke a rule: the only one that it sends then to the server that the
- * violation names.
+ * violation names as its partner.
  * @param {Moment} moment
  * @returns {Message}
  */
 function messageOfViolation({ recording, at, server, text, isWrong }) {
   if (!isWrong) return undefined;
   const { messages, groupOf } = recording;
-  const [, other] = text.match(/\bS\d+\b/g) ?? [];
+  // A server that is only mentioned, as in "which S0 had committed", may get an unrelated message at the same time.
+  const [, other] = text.match(/\b(?:to|from|sends|tells|grants|refuses|votes in T\d+ for) (S\d+)\b/) ?? [];
   const sent = messages.filter((m) => m.sent === at && m.from === server && `S${m.to - groupOf[server]?.first}` === other);
   return sent.length === 1 ? sent[0] : undefined;
 }

@@ -15,7 +15,7 @@ const LACKS = {
   commit: "nothing is committed",
   apply: "nothing is applied",
   disk: "no save could be read",
-  snapshot: "no snapshots",
+  snapshot: "no log is compacted",
   slowness: "checked only if a Raft test is too slow",
   clients: "no clients",
   order: "no valid order of the operations is known",

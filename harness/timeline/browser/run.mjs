@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 import { fields } from "./fields.mjs";
-import { blame, locks, reads, searching, selection, shards } from "./selection.mjs";
+import { blame, locks, oldTerms, reads, searching, selection, shards, votes } from "./selection.mjs";
 
 const [folder, pictures] = process.argv.slice(2);
 const root = new URL("../../../", import.meta.url);
@@ -309,9 +309,9 @@ const serverRows = (tab) => tab.evaluate(() => app.lanes.rows.filter((row) => ro
 
 /// Further tests, by page.
 const special = {
-  "R50-commit-old-term.html": { ...selection, ...blame },
+  "R50-commit-old-term.html": { ...selection, ...blame, ...oldTerms },
   "R73-apply-under-lock.html": locks,
-  "R80-vote-not-saved.html": { ...selection, ...blame, ...navigation, ...controls, ...accessibility },
+  "R80-vote-not-saved.html": { ...selection, ...blame, ...navigation, ...controls, ...accessibility, ...votes },
   "R99-install-older.html": { ...selection, ...blame },
   "K05-dedupe-not-replicated.html": { ...selection, ...blame, ...navigation, ...accessibility },
   "S08-repeated-install-overwrites.html": { ...selection, ...blame, ...shards },

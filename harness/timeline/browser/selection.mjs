@@ -103,6 +103,18 @@ export const selection = {
       assert.ok(step.isInView && step.furthest < 30, about);
     });
   },
+  async "an arrival precedes what its receiver does in that microsecond"(tab) {
+    const late = await tab.evaluate(() => app.recording.moments.filter(({ kind, at, server }, i, all) => {
+      const earlier = all.slice(Math.max(0, i - 20), i).filter((m) => m.at === at && m.server === server);
+      return (kind === "receives" || kind === "copy") && earlier.some((m) => m.event !== undefined);
+    }).map((moment) => moment.sentence));
+    assert.deepEqual(late, []);
+  },
+  async "the list of steps and its hint are not cut off at the side"(tab) {
+    await tab.click("[data-tab=steps]");
+    await press(tab, "Shift");
+    assert.ok(await tab.locator("#steps").evaluate((steps) => steps.scrollWidth <= steps.clientWidth));
+  },
   async "a new tab restores the whole view"(tab) {
     await reopen(tab);
     await press(tab, "w", "k", "h", "z", "m", "a", "+", "2");
@@ -190,7 +202,7 @@ export const searching = {
     await tab.click("[data-tab=rules]");
     await press(tab, "Shift");
     const rules = await tab.textContent("#rules");
-    for (const rule of [/✓ at most one leader/, /– each operation [^:]*: no clients/, /– a snapshot [^:]*: no snapshots/]) assert.match(rules, rule);
+    for (const rule of [/✓ at most one leader/, /– each operation [^:]*: no clients/, /– a snapshot [^:]*: no log is compacted/]) assert.match(rules, rule);
   },
   async "Space plays after a click on a button"(tab) {
     await tab.evaluate(() => app.goTime(0));
@@ -199,9 +211,43 @@ export const searching = {
     assert.deepEqual(await tab.evaluate(() => [app.beats, !!app.playing]), [true, true]);
     await press(tab, " ", "h");
   },
+  async "selecting an event ends the playback"(tab) {
+    await tab.evaluate(() => app.goTime(0));
+    await press(tab, " ", "f");
+    assert.deepEqual(await tab.evaluate(() => [!!app.playing, app.selected?.fault]), [false, true]);
+  },
   async "an address that does not fit the run still opens"(tab) {
     await reopen(tab, "#t=5000&moment=99999999&s=99&view=9_x&tab=nothing&key=none&open=%&y=-1");
     assert.match(await tab.textContent("#now"), /^0.005000 s/);
+  },
+};
+
+/** Tests for the mutant that commits an entry of an old term. */
+export const oldTerms = {
+  async "a violation has no message only because it mentions the receiver"(tab) {
+    const { message } = (await eachStep(tab)).find((step) => /without T\d+:i\d+, which S\d had committed/.test(step.text));
+    assert.equal(message, "");
+  },
+  async "search finds a leader by the label of its lane"(tab) {
+    const terms = await tab.evaluate(() => app.recording.terms.led);
+    assert.ok(terms.length);
+    for (const term of terms) assert.ok(await found(tab, `T${term} leads`), `T${term}`);
+  },
+  async "search finds a quoted command, and not every digit like it"(tab) {
+    await found(tab, '"2"');
+    const rows = await tab.locator("#events li").allTextContents();
+    assert.ok(rows.some((row) => row.includes('accepts "2"')));
+    assert.deepEqual(rows.filter((row) => !row.includes('"2"') && !/ (sends|receives) /.test(row)), []);
+    await press(tab, "Escape");
+  },
+};
+
+/** Tests for the mutant that does not save its vote. */
+export const votes = {
+  async "a violation by a message shows that message"(tab) {
+    const { text, message } = (await eachStep(tab)).find((step) => / sends a request to S\d while /.test(step.text));
+    const [, from, to] = text.match(/^(S\d) sends a request to (S\d)/);
+    assert.ok(message.includes(`RequestVote ${from} to ${to}`), message);
   },
 };
 
