@@ -138,7 +138,10 @@ impl<M: StateMachine> Clone for Rsm<M> {
     }
 }
 
-impl<M: StateMachine> fmt::Debug for Rsm<M> where State<M>: fmt::Debug {
+impl<M: StateMachine> fmt::Debug for Rsm<M>
+where
+    State<M>: fmt::Debug,
+{
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.shared.state.fmt(f) // a failure's report and timeline show these fields
     }
