@@ -4,7 +4,7 @@
 /* global $, link, make, partition, seconds */
 /* exported drawFields */
 
-/** @typedef {{ after: number, at: number, term: number, value: string | null }} FieldChange */
+/** @typedef {{ after: number, at: number, term: number | null, value: string | null }} FieldChange */
 /** @typedef {{ node: string, name: string, changes: FieldChange[] }} Field */
 
 /** The number of earlier and of later changes that are listed for the chosen field. */
@@ -31,7 +31,7 @@ function isConstant({ changes }) {
  */
 function dateOfChange({ after, at, term }) {
   const truncated = (/** @type {number} */ t) => seconds(t - t % 1000, 3);
-  return `${at - after < 1000 ? "" : truncated(after).replace(" s", "-")}${truncated(at)} T${term}`;
+  return `${at - after < 1000 ? "" : truncated(after).replace(" s", "-")}${truncated(at)}${term === null ? "" : ` T${term}`}`;
 }
 
 /**

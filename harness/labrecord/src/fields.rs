@@ -23,11 +23,7 @@ const LONGEST_VALUE: usize = 40;
 /// Times that are closer than this count as the same, since a report shows milliseconds.
 const EXACT: Micros = 1_000;
 
-/// The fields that a report leaves out: the server's settings, and what its other lines show better.
-const HIDDEN: [&str; 7] =
-    ["me", "servers", "peers", "max_raft_state", "current_term", "log", "entries"];
-
-/// The other fields of `RaftView`. The timeline shows them anyway, so they only get the room that is left.
+/// The fields of `RaftView` that a report may show. The timeline shows them anyway, so they only get the room that is left.
 const IN_VIEW: [&str; 4] = ["role", "voted_for", "commit_index", "last_applied"];
 
 /// The history of one field of a server.
@@ -48,10 +44,16 @@ pub struct FieldChange {
     pub after: Micros,
     /// When the new value was first seen.
     pub at: Micros,
-    /// The server's term at that time.
-    pub term: u64,
+    /// The server's term at that time, unless `get_state` would have had to wait.
+    pub term: Option<u64>,
     /// The new value, shortened if it is long. `None` if the field no longer exists, or can no longer be read.
     pub value: Option<String>,
+}
+
+impl FieldChange {
+    fn is_exact(&self) -> bool {
+        self.at - self.after < EXACT
+    }
 }
 
 /// The value that a field had at the time of a report.
@@ -61,17 +63,19 @@ struct Held<'a> {
     since: &'a FieldChange,
     /// The time until which it is known to have lasted.
     until: Micros,
+    /// When it was first seen to be gone.
+    gone: Micros,
     /// Whether the field has this value on all servers, throughout the run.
     is_constant: bool,
 }
 
 /// Returns the text of a report's `fields` lines, or `None` if the server has no field that changes.
 pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
-    let is_shown =
-        |field: &&Field| field.node == blamed.node && !HIDDEN.contains(&last_name(&field.name));
+    let is_shown = |field: &&Field| field.node == blamed.node && !is_hidden(&field.name);
     let own: Vec<_> = fields.iter().filter(is_shown).collect();
     // If a change may have come before or after the blamed step, go back to when the values are known.
     let changes = own.iter().flat_map(|field| &field.changes);
+    let has_gaps = changes.clone().any(|change| change.after < blamed.at && !change.is_exact());
     let later = changes.filter(|change| change.at > blamed.at && change.value.is_some());
     let known = later.map(|change| change.after).fold(blamed.at, Micros::min);
 
@@ -81,12 +85,16 @@ pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
         own.iter().filter_map(|field| Held::of(field, known, is_constant(field))).collect();
     // The server may have crashed earlier, or have held its lock ever since.
     let at = held.iter().map(|held| held.until).max()?.min(known);
-    held.retain(|held| held.until >= at);
+    // The blamed step may have removed some fields. A crash removes all, and then they are shown.
+    let gone = held.iter().map(|held| held.gone).max()?.min(at + 1);
+    held.retain(|held| held.until >= at && held.gone >= gone);
     // A plain constant may be a field that the solution never updates.
     held.retain(|held| !held.is_constant || !held.name.contains('.') && !held.value.contains(' '));
     held.iter().find(|held| !held.is_constant)?;
 
-    let heading = format!("of {} at {}, each unchanged since:", blamed.node, seconds(at));
+    // Between two samples, a field can change and change back.
+    let claim = if has_gaps { "not seen to change" } else { "unchanged" };
+    let heading = format!("of {} at {}, each {claim} since:", blamed.node, seconds(at));
     let mut shown = Vec::new();
     for candidate in by_importance(&held).into_iter().take(MOST_FIELDS) {
         shown.push(candidate);
@@ -103,22 +111,31 @@ impl<'a> Held<'a> {
         let place =
             field.changes.iter().rposition(|change| change.at <= at && change.value.is_some())?;
         let since = &field.changes[place];
-        let until = field.changes.get(place + 1).map_or(Micros::MAX, |next| next.after);
-        Some(Held { name: &field.name, value: since.value.as_deref()?, since, until, is_constant })
+        let next = field.changes.get(place + 1);
+        let (until, gone) = next.map_or((Micros::MAX, Micros::MAX), |next| (next.after, next.at));
+        let value = since.value.as_deref()?;
+        Some(Held { name: &field.name, value, since, until, gone, is_constant })
     }
 
     /// Returns when the field took its value, and in which term.
     fn date(&self) -> String {
         let FieldChange { after, at, term, .. } = *self.since;
         let start =
-            if at - after < EXACT { String::new() } else { seconds(after).replace(" s", "-") };
-        format!("{start}{} T{term}", seconds(at))
+            if self.since.is_exact() { String::new() } else { seconds(after).replace(" s", "-") };
+        let term = term.map(|term| format!(" T{term}")).unwrap_or_default();
+        format!("{start}{}{term}", seconds(at))
     }
 }
 
-fn last_name(path: &str) -> &str {
-    let without_index = path.split('[').next().unwrap_or(path);
-    without_index.rsplit('.').next().unwrap_or(path)
+/// Returns `true` for the fields that a report leaves out: the server's settings, and what its other lines show better.
+fn is_hidden(path: &str) -> bool {
+    let (collection, item) = path.split_once('[').unwrap_or((path, ""));
+    match collection.rsplit('.').next() {
+        Some("me" | "max_raft_state" | "current_term" | "log" | "entries") => true,
+        // `peers[1].match_index` is not a setting.
+        Some("servers" | "peers") => !item.contains("]."),
+        _ => false,
+    }
 }
 
 /// Returns the value of each name that only ever has one, and `None` for the other names.
@@ -182,7 +199,7 @@ mod tests {
         let change = |&(after, at, value): &(Micros, Micros, &str)| FieldChange {
             after: after * 1000,
             at: at * 1000,
-            term: at / 100,
+            term: (at > 0).then_some(at / 100),
             value: (!value.is_empty()).then(|| value.to_owned()),
         };
         Field {
@@ -204,7 +221,7 @@ mod tests {
             field("match_index[1]", &[(300, 300, "7")]),
             field("match_index[2]", &[(300, 300, "7"), (400, 400, "")]),
         ];
-        let expected = "of S0 at 1.000 s, each unchanged since:\n  0.300 s T3  match_index[1]=7\n  0.480-0.520 s T5  votes=3";
+        let expected = "of S0 at 1.000 s, each not seen to change since:\n  0.300 s T3  match_index[1]=7\n  0.480-0.520 s T5  votes=3";
         assert_eq!(at_one_second(&fields).unwrap(), expected);
         assert_eq!(at_one_second(&[field("limit", &[(0, 0, "5")])]), None);
     }
@@ -220,6 +237,26 @@ mod tests {
         let text =
             at_one_second(&[field("votes", &[(0, 0, "0"), (200, 200, "1"), (700, 700, "")])]);
         assert!(text.unwrap().starts_with("of S0 at 0.700 s"));
+    }
+
+    #[test]
+    fn a_field_that_the_blamed_step_removed_is_not_shown() {
+        let text = at_one_second(&[
+            field("next", &[(0, 0, "[]"), (1000, 1000, "")]),
+            field("next[0]", &[(1000, 1000, "4")]),
+        ]);
+        assert_eq!(
+            text.unwrap(),
+            "of S0 at 1.000 s, each unchanged since:\n  1.000 s T10  next[0]=4"
+        );
+    }
+
+    #[test]
+    fn the_progress_of_peers_is_shown_even_without_a_term() {
+        let fields =
+            ["peers[1].matched", "peers[2]", "log[1].term"].map(|name| field(name, &[(0, 0, "4")]));
+        let expected = "of S0 at 1.000 s, each unchanged since:\n  0.000 s  peers[1].matched=4";
+        assert_eq!(at_one_second(&fields).unwrap(), expected);
     }
 
     #[test]

@@ -47,6 +47,7 @@ impl fmt::Debug for Printer {
             "large" => with_ballast(100_000),
             "huge" => with_ballast(10 << 20),
             "locks" => self.own.lock().fmt(f),
+            "pretty" => write!(f, "{:#?}", self.own),
             "panics" => panic!("in Debug"),
             "recurses" => write!(f, "{self:?}").and_then(|()| f.write_str(".")),
             "writes" => loop {
@@ -75,6 +76,9 @@ impl RaftServer for Printer {
     }
 
     fn get_state(&self) -> (Term, bool) {
+        if env::var(DEBUG).is_ok_and(|debug| debug == "event loop") {
+            labrt::time::sleep(ms(1));
+        }
         self.raft.get_state()
     }
 
@@ -144,7 +148,7 @@ fn page_of(report: &str) -> timeline::Run {
 
 #[test]
 fn a_field_is_dated_and_an_instant_is_in_the_time_of_the_timeline() {
-    for debug in ["derived", "locks"] {
+    for debug in ["derived", "locks", "pretty"] {
         let report = printed(fails(LAB, &[(DEBUG, debug)], |cluster| blame_the_leader(cluster)));
         let at = section(&report, "observed")[0].strip_prefix("proposed at ").unwrap();
         let expected = format!("{at} T1  commands=1 last_command=Some(Instant({at}))");
@@ -154,6 +158,12 @@ fn a_field_is_dated_and_an_instant_is_in_the_time_of_the_timeline() {
             3
         );
     }
+}
+
+#[test]
+fn a_term_that_cannot_be_read_is_left_out() {
+    let report = printed(fails(LAB, &[(DEBUG, "event loop")], |cluster| blame_the_leader(cluster)));
+    assert!(section(&report, "fields")[1].contains(" s  commands=1"), "{report}");
 }
 
 #[test]

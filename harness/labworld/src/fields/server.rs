@@ -30,7 +30,7 @@ pub(super) struct Server {
     pub(super) active_since: Option<Micros>,
     /// The node's clock after each of its jumps and changes of rate.
     clocks: Vec<Clock>,
-    term: u64,
+    term: Option<u64>,
     /// The texts of the last sample, by layer.
     texts: [String; 2],
     /// The fields that were locked in the last sample, each with the time until which its contents were known.
@@ -49,7 +49,7 @@ impl Server {
             node,
             source,
             active_since: Some(now),
-            term: 0,
+            term: None,
             texts: Default::default(),
             locked: Vec::new(),
             values: BTreeMap::new(),
@@ -71,9 +71,10 @@ impl Server {
         let texts = [self.read(Layer::Raft)?, self.read(Layer::Service)?];
         let mut cost = SAMPLE_COST + texts[0].len() + texts[1].len();
         if texts != self.texts {
-            self.term = sim::observe(|| self.source.term()).flatten().unwrap_or(self.term);
+            self.term = sim::observe(|| self.source.term()).flatten();
+            let service = split::without_raft(&texts[1], &texts[0]);
             let mut seen = split::fields("", &texts[0]);
-            seen.extend(split::fields(SERVICE, &texts[1]));
+            seen.extend(split::fields(SERVICE, &service));
             cost += FIELD_COST * seen.len();
             self.compare(&seen, now);
             self.texts = texts;
@@ -88,7 +89,7 @@ impl Server {
         match sim::observe(|| {
             catch_unwind(AssertUnwindSafe(|| self.source.describe(layer, &mut text)))
         }) {
-            Some(Ok(())) => Ok(text.0),
+            Some(Ok(())) => Ok(split::on_one_line(text.0)),
             Some(Err(why)) if why.downcast_ref() == Some(&ObserveError::Unavailable) => {
                 Ok(LOCKED.to_owned())
             }

@@ -32,6 +32,33 @@ pub(super) fn fields<'a>(root: &str, text: &'a str) -> Vec<Part<'a>> {
     fields
 }
 
+/// Turns the text of `{:#?}` into that of `{:?}`.
+pub(super) fn on_one_line(text: String) -> String {
+    if !text.contains('\n') {
+        return text;
+    }
+    let mut joined = String::new();
+    for line in text.lines().map(str::trim) {
+        if line.starts_with([')', ']', '}']) && joined.ends_with(',') {
+            joined.pop();
+        }
+        // A map gets spaces within its braces too, which does no harm.
+        if joined.ends_with([',', '{']) || line.starts_with('}') {
+            joined.push(' ');
+        }
+        joined.push_str(line);
+    }
+    joined
+}
+
+/// Removes a Raft's text from that of the service that holds it. A lock that is held could be any lock, so it stays.
+pub(super) fn without_raft<'a>(service: &'a str, raft: &str) -> Cow<'a, str> {
+    if !raft.contains(" { ") || raft.contains(LOCKED) {
+        return service.into();
+    }
+    service.replace(raft, "Raft").into()
+}
+
 /// Returns `true` if the field `inner` is `outer`, or a part of it. The empty name stands for the whole Raft.
 pub(super) fn contains(outer: &str, inner: &str) -> bool {
     if outer.is_empty() {
@@ -46,13 +73,17 @@ fn split<'a>(path: &str, text: &'a str, depth: usize, fields: &mut Vec<Part<'a>>
     let within =
         |open, close| rest.strip_prefix(open)?.strip_suffix(close).filter(|_| depth < DEEPEST);
 
-    if matches!(kind, "Persister" | "Rng") || kind == "Raft" && contains(SERVICE, path) {
-        // The timeline shows the disk, and a service's Raft is sampled separately.
+    if matches!(kind, "ClientEnd" | "Condvar" | "Persister" | "Rng")
+        || kind == "Raft" && contains(SERVICE, path)
+    {
+        // These are not the solution's state, and a service's Raft is sampled separately.
     } else if let Some(inner) = within(" { ", '}') {
         let members = entries(&items(inner));
         let is_root = path.is_empty() || path == SERVICE;
         match members[..] {
             [("data", data), ..] if matches!(kind, "Mutex" | "RwLock") => {
+                // std's `Mutex` puts the word in quotes.
+                let data = if data.trim_matches('"') == LOCKED { LOCKED } else { data };
                 split(path, data, depth + 1, fields);
             }
             // A handle, as in `Raft { shared: Shared { .. } }`.
@@ -67,10 +98,11 @@ fn split<'a>(path: &str, text: &'a str, depth: usize, fields: &mut Vec<Part<'a>>
                 }
             }
         }
-    } else if let Some(inner) =
-        within("(", ')').filter(|inner| inner.ends_with(" }") && items(inner).len() == 1)
+    } else if let Some(inner) = within("(", ')').map(|inner| inner.trim_end_matches(", Condvar"))
+        && inner.ends_with(" }")
+        && items(inner).len() == 1
     {
-        // `Some`, or another wrapper of a struct.
+        // `Some`, a lock with its condition variable, or another wrapper of a struct.
         split(path, inner, depth + 1, fields);
     } else if let Some(inner) = within("{", '}').filter(|_| kind.is_empty()) {
         let mut items = items(inner);
@@ -142,11 +174,16 @@ fn plain(text: &str) -> String {
     let mut text = text.to_owned();
     for (long, short) in [("ServerId(", "S"), ("Term(", "T"), ("LogIndex(", "i"), ("ClientId(", "")]
     {
-        while let Some((before, after)) = text.split_once(long)
-            && let Some((number, rest)) = after.split_once(')')
-        {
-            text = format!("{before}{short}{number}{rest}");
+        let mut pieces = text.split(long);
+        let mut plain = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let is_whole_name = !plain.ends_with(char::is_alphanumeric);
+            match piece.split_once(')').filter(|_| is_whole_name) {
+                Some((number, rest)) => plain.extend([short, number, rest]),
+                None => plain.extend([long, piece]),
+            }
         }
+        text = plain;
     }
     text
 }
@@ -182,6 +219,8 @@ pub(super) fn remove_struct_names(fields: &mut Vec<Field>) {
 
 #[cfg(test)]
 mod tests {
+    use labrecord::model::FieldChange;
+
     use super::*;
 
     fn listed(root: &str, text: &str) -> String {
@@ -211,10 +250,32 @@ mod tests {
             (r#"S { map: {"a: b, \"}": 1}, é: "é" }"#, r#"map["a: b, \"}"]=1 é="é""#),
             ("S { by_op: {Op { seq: 1 }: 5}, n: 0 }", "by_op[Op { seq: 1 }]=5 n=0"),
             ("S { disk: Persister { saves: 1 }, n: ] }", "n=]"),
+            ("S { ends: [ClientEnd(S0 -> S1)], why: OldTerm(Term(3)) }", "why=OldTerm(T3)"),
+            ("(Mutex { data: S { a: 1, b: 2 } }, Condvar)", "a=1 b=2"),
+            (r#"Mutex { data: "<locked>", poisoned: false, .. }"#, "=<locked>"),
         ] {
             assert_eq!(listed("", text), expected, "{text}");
         }
-        assert_eq!(listed(SERVICE, "Kv { raft: Raft { a: 1 }, b: 2 }"), "service.b=2");
+    }
+
+    #[test]
+    fn a_service_does_not_repeat_its_raft() {
+        for raft in ["Raft { a: 1 }", "Mutex { data: State { a: 1 } }"] {
+            let service = format!("Kv {{ raft: {raft}, b: 2 }}");
+            assert_eq!(listed(SERVICE, &without_raft(&service, raft)), "service.b=2");
+        }
+    }
+
+    #[test]
+    fn a_pretty_text_has_the_same_fields() {
+        let change =
+            FieldChange { after: 1, at: 2, term: Some(3), value: Some("a,\n}".to_owned()) };
+        let value = Field { node: "S0".to_owned(), name: "é".to_owned(), changes: vec![change] };
+        let value = BTreeMap::from([(1, value)]);
+        assert_eq!(
+            listed("s", &on_one_line(format!("{value:#?}"))),
+            listed("s", &format!("{value:?}"))
+        );
     }
 
     #[test]
