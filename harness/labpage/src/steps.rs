@@ -27,19 +27,42 @@ pub struct Step {
     pub wrong: bool,
 }
 
+impl Step {
+    /// Sorts steps by time, and those of one microsecond by their events. Steps without an event keep their order.
+    pub fn sort(steps: &mut [Step]) {
+        steps.sort_by_key(|step| step.at);
+        // Only some pairs can be compared by their events, so this is not an order that `sort_by` accepts.
+        for next in 0..steps.len() {
+            if let Some(later) = steps[..next].iter().position(|step| steps[next].precedes(step)) {
+                steps[later..=next].rotate_right(1);
+            }
+        }
+    }
+
+    fn precedes(&self, other: &Step) -> bool {
+        let is_comparable = self.at == other.at && self.group == other.group;
+        is_comparable && self.event.zip(other.event).is_some_and(|(own, other)| own < other)
+    }
+}
+
 /// Returns the steps that a run's report quotes and the operation that failed, in chronological order.
 pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let mut steps = happened::of(run, protocol);
     let failed = happened::failed_operation(run, protocol);
     let failed_operation = failed.as_ref().and_then(|step| step.operation);
     // A report leaves out steps that do not fit, but the page has room.
-    steps.extend(failed.filter(|_| steps.iter().all(|step| step.operation != failed_operation)));
-    steps.sort_by_key(|step| step.at);
+    for wanted in [failed, happened::checked_operation(run)].into_iter().flatten() {
+        if steps.iter().all(|step| step.operation != wanted.operation) {
+            steps.push(wanted);
+        }
+    }
 
     let convert = |step: happened::Step| {
         let happened::Step { at, group, peer, event, call, operation, text, .. } = step;
         let wrong = operation.is_some() && operation == failed_operation;
         Step { at, group, server: peer, event, call, operation, text, wrong }
     };
-    steps.into_iter().map(convert).collect()
+    let mut steps: Vec<Step> = steps.into_iter().map(convert).collect();
+    Step::sort(&mut steps);
+    steps
 }

@@ -27,7 +27,7 @@ impl Postmortem {
     pub fn of(run: &Run) -> Postmortem {
         let mut postmortem = Postmortem::of_violations(run);
         postmortem.steps.splice(..0, labpage::quoted_steps(run, &Raft));
-        postmortem.steps.sort_by_key(|step| step.at);
+        Step::sort(&mut postmortem.steps);
         postmortem
     }
 
@@ -40,7 +40,7 @@ impl Postmortem {
         let step = step_of(blamed);
         if !self.steps.contains(&step) {
             self.steps.push(step);
-            self.steps.sort_by_key(|step| step.at);
+            Step::sort(&mut self.steps);
         }
     }
 

@@ -242,16 +242,21 @@ pub fn beside(run: &Run, protocol: &dyn Protocol, progress: Option<&Progress>) -
 
 /// Returns the step for the operation that went wrong, if the recording shows which one did.
 pub(crate) fn failed_operation(run: &Run, protocol: &dyn Protocol) -> Option<Step> {
-    let Subject { verdict, operations, names, .. } = Subject::of(run, protocol)?;
+    let Subject { operations, names, .. } = Subject::of(run, protocol)?;
     let marked = run.operations.iter().rfind(|op| op.mark == Some(Mark::Culprit));
     let named =
         operations.into_iter().next().filter(|op| op.to.is_none() || names.contains(&&*op.client));
+    let failed = marked.or(named).map(|op| events::quote(run, op, Weight::Decisive));
+    failed.or_else(|| checked_operation(run))
+}
+
+/// Returns the step for the operation whose result the failed check has looked at. An earlier one may be the first that
+/// went wrong.
+pub(crate) fn checked_operation(run: &Run) -> Option<Step> {
+    let verdict = run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Safety)?;
     // A switch to another task takes time, so a check that fails in the same microsecond has looked at this result.
-    let checked = run
-        .operations
-        .iter()
-        .rfind(|op| verdict.kind == Verdict::Safety && op.to == Some(verdict.at));
-    Some(events::quote(run, marked.or(named).or(checked)?, Weight::Decisive))
+    let checked = run.operations.iter().rfind(|op| op.to == Some(verdict.at))?;
+    Some(events::quote(run, checked, Weight::Decisive))
 }
 
 /// Follows the operation that a run's failure is about.
