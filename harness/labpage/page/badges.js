@@ -11,6 +11,8 @@
 
 /** How many other steps are shown around one that has to be brought into view. */
 const NEIGHBOURS = 6;
+/** The selected step's badge also stands for the steps of its row within this many pixels. */
+const COVERED = 28;
 
 /**
  * Zooms to a step and those nearest to it, unless it is on screen and has room.
@@ -55,11 +57,10 @@ function drawBadges(lanes) {
       c.fillStyle = step.isWrong ? colours.bad : colours.mark;
       lanes.dot(view.x(step.at), y, 4);
     }
-    const mine = own.includes(selected) ? badgeOf(lanes, [selected], y) : undefined;
-    const others = merge(lanes, own.filter((step) => step !== selected), y);
-    // The others make way upwards, since moving sideways would show them at another time.
-    for (const badge of others) if (mine && overlap(badge, { ...mine, width: mine.width + 8 })) badge.y -= 16;
-    badges.push(...mine ? [mine] : [], ...others);
+    // A badge that made way for the selected one would be at another time or on another row, so it is covered instead.
+    const covered = own.includes(selected) ? own.filter(({ at }) => Math.abs(view.x(at) - view.x(selected.at)) < COVERED) : [];
+    if (covered.length) badges.push({ ...badgeOf(lanes, [selected], y), steps: covered });
+    badges.push(...merge(lanes, own.filter((step) => !covered.includes(step)), y));
   }
   for (const badge of badges) drawBadge(lanes, badge);
   return badges;
@@ -115,8 +116,10 @@ function ranges(numbers) {
  * @param {Badge} badge
  */
 function drawBadge(lanes, { steps, text, x, y }) {
-  const colour = steps.some((step) => step.isWrong) ? colours.bad : colours.mark;
-  const style = steps[0] === lanes.selected
+  const isSelected = steps.includes(lanes.selected);
+  const isWrong = isSelected ? lanes.selected.isWrong : steps.some((step) => step.isWrong);
+  const colour = isWrong ? colours.bad : colours.mark;
+  const style = isSelected
     ? { size: 14, back: colours.text, edge: colour, rank: RANK.selected }
     : { size: 12, back: colour, rank: RANK.badge };
   lanes.text(text, x, y + 0.5, { align: "center", bold: true, colour: colours.back, ...style });

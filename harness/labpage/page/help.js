@@ -28,6 +28,7 @@ const PLAIN_LEGEND = "Lanes: a grey band is a server that is up. ✝ crash, ↑ 
 const TRACK_LEGEND = " Coloured rows are added by the lab; point at a bar or a mark to read it.";
 const COMMON_LEGEND = "Arrows: solid requests, dashed replies; ✕ lost, ⊘ no path, … held back, ○ discarded because the caller had given up, ×2 a second copy. "
   + "Grey parts are folded idle periods. A ring marks the selected event, and an outlined badge the selected step. "
+  + "Click that badge to reach the steps that it covers. "
   + "Chance of this failure: how many runs fail in the same way if they equal this one up to that time and then continue at random.";
 
 /** @param {App} app */

@@ -44,6 +44,7 @@ const eachStep = (tab) => tab.evaluate(() => app.story.steps.map(({ text, at, se
   const { lanes, view, selected, recording } = app;
   const { scrollTop, clientHeight } = $("stage");
   const isInView = (row) => row.y >= scrollTop + lanes.rows[0].h - 1 && row.y + row.h <= scrollTop + clientHeight + 1;
+  const isOn = ({ y, h }, badge) => badge.y >= y && badge.y < y + h;
   const row = rowOfMoment(lanes, selected);
   const offsets = lanes.badges.flatMap((badge) => badge.steps.map((step) => Math.abs(view.x(step.at) - badge.x)));
   const own = lanes.badges.filter((badge) => badge.steps.includes(selected));
@@ -53,6 +54,7 @@ const eachStep = (tab) => tab.evaluate(() => app.story.steps.map(({ text, at, se
     event, cursor: app.cursorEvent(recording), row: row.name, isInView: isInView(row),
     isGroupInView: lanes.rows.filter((other) => app.group.members.includes(other.server)).every(isInView),
     badges: own.map((badge) => [badge.text, Math.round(Math.abs(badge.x - view.x(at)))]), furthest: Math.max(...offsets),
+    strays: lanes.badges.filter((badge) => !isOn(rowOfMoment(lanes, badge.steps[0]), badge)).length,
     message: $("message").hidden ? "" : $("message").textContent,
   };
 }));
@@ -100,7 +102,7 @@ export const selection = {
       assert.ok(step.actor === null || step.panel.startsWith(`${step.actor} `), about);
       assert.ok(step.event === null || step.event === step.cursor, about);
       assert.deepEqual(step.badges, [[String(n + 1), 0]], about);
-      assert.ok(step.isInView && step.furthest < 30, about);
+      assert.ok(step.isInView && step.furthest < 30 && !step.strays, about);
     });
   },
   async "an arrival precedes what its receiver does in that microsecond"(tab) {
