@@ -31,14 +31,25 @@ function hasQuotations(moment, query) {
  */
 function printed({ recording, at, sentence, message, server, event }) {
   const line = `${seconds(at)} ${sentence}`;
-  if (recording.run.events[event]?.what.state?.role === "leader") {
-    return `${line} | T${recording.states.at(server, event).term} leads`; // the label of its lane
-  }
+  const change = recording.run.events[event]?.what.state;
+  if (change?.role || change?.term) return [line, ...bandLabels(recording, server, event)].join(" | ");
   if (!message) return line;
   const call = recording.run.calls[message.call];
   const leg = message.reply ? call.reply : call.request;
   const ends = `${recording.method(call)} ${recording.name(message.from)} to ${recording.name(message.to)}`;
   return `${line} | ${ends} | ${message.reply ? "reply" : "request"} ${describeLeg(leg)} | ${recording.content(leg) ?? ""}`;
+}
+
+/**
+ * Returns the labels of the band that an event begins: on its server's lane, and on that of its folded group.
+ * @param {Recording} recording
+ * @param {number} server
+ * @param {number} event
+ */
+function bandLabels(recording, server, event) {
+  const { term, role } = recording.states.at(server, event);
+  if (role === "leader") return [`T${term} leads`, `${recording.name(server)} leads T${term}`];
+  return role === "candidate" ? [`T${term} asks`] : [];
 }
 
 /** @type {{query: string, found: Moment[]}} */

@@ -1,6 +1,6 @@
 // Tests of what the page selects, says and brings into view. `run.mjs` runs them on fresh recordings of Labs 3 to 6.
 
-/* global $, actions, app, LEFT, readFragment, rowOfMoment, writeFragment */
+/* global $, actions, app, LEFT, readFragment, rowOfMoment, search, writeFragment */
 
 import assert from "node:assert/strict";
 
@@ -104,6 +104,15 @@ export const selection = {
       assert.deepEqual(step.badges, [[String(n + 1), 0]], about);
       assert.ok(step.isInView && step.furthest < 30 && !step.strays, about);
     });
+  },
+  async "search finds the label of every candidate and leader"(tab) {
+    const missing = await tab.evaluate(() => {
+      const { recording } = app;
+      const labels = recording.states.bands.flatMap((bands, server) => bands.flatMap(({ term, role }) => (
+        { leader: [`T${term} leads`, `${recording.name(server)} leads T${term}`], candidate: [`T${term} asks`], follower: [] }[role])));
+      return labels.filter((query) => !search({ recording, query }).length);
+    });
+    assert.deepEqual(missing, []);
   },
   async "an arrival precedes what its receiver does in that microsecond"(tab) {
     const late = await tab.evaluate(() => app.recording.moments.filter(({ kind, at, server }, i, all) => {
