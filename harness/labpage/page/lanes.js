@@ -330,14 +330,15 @@ class Lanes {
     const { c, view, recording, isOverview } = this;
     const track = recording.states.tracks[row.server];
     const offset = Math.max(8, 11 * row.scale);
+    const above = row.h < LANE.least ? y - 3 : y - offset - 5; // or it would be on the lane of another server
     const isSpaced = spacing(isOverview ? 90 : 4);
     for (const { at, kind, index } of this.onScreen(track.marks)) {
       const x = view.x(at);
       if (isOverview && kind !== "commit" || !isSpaced(kind, x)) continue;
       c.fillStyle = colours.text;
       if (kind === "applied") this.dot(x, y - offset + 1, 1.5);
-      else if (kind === "snapshot") this.text("◆", x - 4, y - offset - 5, { size: 10, colour: colours.install });
-      else this.text(`▲${index}`, x - 4, y - offset - 5, { size: 10, colour: colours.good, rank: RANK.detail });
+      else if (kind === "snapshot") this.text("◆", x - 4, above, { size: 10, colour: colours.install });
+      else this.text(`▲${index}`, x - 4, above, { size: 10, colour: colours.good, rank: RANK.detail });
     }
     if (isOverview) return;
     c.fillStyle = colours.dim;
@@ -414,12 +415,14 @@ class Lanes {
     // Below the row of its group, a server's name need not repeat the group's.
     const { first, members } = this.recording.groupOf[s];
     const name = members.length > 1 ? `S${s - first}` : row.name;
-    this.name(name, 8, y - 6, { size: 13, bold: true, colour: colours.text });
+    const hasTwoLines = row.h >= LANE.least, top = hasTwoLines ? y - 6 : y;
+    this.name(name, 8, top, { size: 13, bold: true, colour: colours.text });
     const x = 18 + 8 * name.length;
-    if (!states.isUp(s, event)) return this.name("down", x, y - 6, { colour: colours.bad });
+    if (!states.isUp(s, event)) return this.name("down", x, top, { colour: colours.bad });
     if (!states.isDerived(s) && !states.isKnown(s)) return;
     const state = states.at(s, event);
-    this.name({ leader: "● leads", candidate: "◐ asks", follower: "○ follows" }[state.role], x, y - 6, { colour: colours.text });
+    this.name({ leader: "● leads", candidate: "◐ asks", follower: "○ follows" }[state.role], x, top, { colour: colours.text });
+    if (!hasTwoLines) return;
     const facts = states.isDerived(s) ? "(derived)" : `i${lastOf(state).index} c${state.commit}`;
     this.name(`T${state.term} ${facts}`, 8, y + 7);
   }

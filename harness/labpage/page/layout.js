@@ -4,8 +4,8 @@
 /* global $, clamp, HAPPENED */
 /* exported LANE, layOut, revealRows, rowOfMoment */
 
-/** The height of a server's lane. Below `full`, its contents shrink. */
-const LANE = { least: 27, full: 54, most: 84 };
+/** The height of a server's lane. Below `full`, its contents shrink. Only a comparison goes below `least`. */
+const LANE = { compared: 17, least: 27, full: 54, most: 84 };
 /** The heights of other rows. A client's row is at least high enough for its name. */
 const ROW = { axis: 22, track: 14, group: 18, client: 13, legend: 20 };
 
@@ -34,7 +34,7 @@ const ROW = { axis: 22, track: 14, group: 18, client: 13, legend: 20 };
 function layOut(lanes, room) {
   const { recording, app } = lanes;
   const summary = summaryRows(recording);
-  const servers = serverRows(recording, app.unfolded);
+  const servers = serverRows(recording, app.unfolded, app.comparison ? LANE.compared : LANE.least);
   const legend = { kind: "legend", h: ROW.legend, name: recording.isRaft ? "terms" : "signs" };
   let [tracks, clients] = [trackRows(recording, undefined), clientRows(lanes)];
   if (heightOf([...summary, ...tracks, ...clients, ...servers, legend]) > room) {
@@ -102,8 +102,9 @@ function trackRows(recording, server) {
 /**
  * @param {Recording} recording
  * @param {Set<string>} unfolded
+ * @param {number} h The height of a server's lane.
  */
-function serverRows(recording, unfolded) {
+function serverRows(recording, unfolded, h) {
   /** @type {Row[]} */
   const rows = [];
   for (const group of recording.groups) {
@@ -111,7 +112,7 @@ function serverRows(recording, unfolded) {
     const isOpen = !canFold || unfolded.has(group.name);
     if (canFold) rows.push({ kind: "group", h: ROW.group, name: group.name, group, isOpen, scale: 0 });
     for (const server of isOpen ? group.members : []) {
-      rows.push({ kind: "server", h: LANE.least, name: recording.name(server), server }, ...trackRows(recording, server));
+      rows.push({ kind: "server", h, name: recording.name(server), server }, ...trackRows(recording, server));
     }
   }
   return rows;

@@ -210,9 +210,8 @@ class App {
     const at = this.comparison?.at;
     if (at === undefined) return;
     this.near(at);
-    // If the other run acts first, its lanes may be out of view, so this run's mark must not be.
-    const own = this.comparison.here?.at;
-    if (own > this.view.lastTime) this.view.frame(at, own);
+    const later = Math.max(this.comparison.here?.at ?? at, this.comparison.there?.at ?? at);
+    if (later > this.view.lastTime) this.view.frame(at, later);
     this.goTime(at);
   }
 
@@ -342,6 +341,8 @@ class App {
   draw() {
     $("report").parentElement.classList.toggle("brief", !this.wholeReport);
     $("more").setAttribute("aria-pressed", String(this.wholeReport));
+    // The panels describe only this run, and take the room that the other run's lanes need.
+    $("panels").hidden = !!this.comparison && !this.selected;
     if ($("search").value !== this.query) $("search").value = this.query;
     $("key").value = this.lanes.key === null ? "" : "=" + this.lanes.key;
     this.drawLanes();

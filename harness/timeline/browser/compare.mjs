@@ -104,14 +104,38 @@ async function aChangedLinkIsDescribedInWords() {
   assert.equal(await tab.evaluate(() => window.app.t), cut.at, "the page opens at the difference");
 }
 
-async function thisRunsDifferenceIsInViewIfTheOtherActsEarlier() {
+async function bothDifferencesAreInViewIfOneRunActsEarlier() {
   const run = recorded("figure-8");
   const other = changed(run, ({ events }) => {
     events.splice(events.findIndex(({ at }) => at > 1000), 0, { at: 1000, what: { fault: "pause S0" } });
   });
-  await compare("early", run, other);
-  const [own, from, to] = await tab.evaluate(() => [window.app.comparison.here.at, window.app.view.firstTime, window.app.view.lastTime]);
-  assert.ok(own > 100e3 && from < 1000 && own < to, `${own} is not between ${from} and ${to}`);
+  for (const [name, ...runs] of [["other-is-early", run, other], ["this-is-early", other, run]]) {
+    await compare(name, ...runs);
+    const [later, from, to] = await tab.evaluate(() => {
+      const { comparison: { here, there }, view } = window.app;
+      return [Math.max(here.at, there.at), view.firstTime, view.lastTime];
+    });
+    assert.ok(later > 100e3 && from < 1000 && later < to, `${name}: ${later} is not between ${from} and ${to}`);
+  }
+}
+
+async function theServersOfBothRunsAreInView() {
+  const serversInView = () => tab.evaluate(async () => {
+    await new Promise(requestAnimationFrame);
+    const stage = document.getElementById("stage").getBoundingClientRect();
+    return window.app.all.map(({ canvas, rows }) => {
+      const { top } = canvas.getBoundingClientRect();
+      return rows.filter(({ kind, y, h }) => kind === "server" && top + y >= stage.top && top + y + h <= stage.bottom).length;
+    });
+  });
+  const run = recorded("figure-8");
+  await compare("five-servers", run, changed(run, ({ events }) => events.splice(events.length >> 1)));
+  assert.deepEqual(await serversInView(), [5, 5]);
+  await tab.keyboard.press("x");
+  assert.equal((await serversInView())[0], 5);
+  assert.ok(await tab.isVisible("#state"), "a selected event has its panels");
+  await tab.keyboard.press("Escape");
+  assert.deepEqual(await serversInView(), [5, 5]);
 }
 
 async function equalRunsHaveNoDifference() {
@@ -124,7 +148,8 @@ async function equalRunsHaveNoDifference() {
 try {
   if (pictures) mkdirSync(pictures, { recursive: true });
   const tests = [
-    twoFailingRunsShowAllTheirViolations, aChangedLinkIsDescribedInWords, thisRunsDifferenceIsInViewIfTheOtherActsEarlier, equalRunsHaveNoDifference,
+    twoFailingRunsShowAllTheirViolations, aChangedLinkIsDescribedInWords, bothDifferencesAreInViewIfOneRunActsEarlier,
+    theServersOfBothRunsAreInView, equalRunsHaveNoDifference,
   ];
   for (const test of tests) {
     await test();
