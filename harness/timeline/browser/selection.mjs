@@ -105,6 +105,10 @@ export const selection = {
       assert.ok(step.isInView && step.furthest < 30 && !step.strays, about);
     });
   },
+  async "the steps are in the order of their events"(tab) {
+    const events = await tab.evaluate(() => app.story.steps.map(({ event }) => event).filter((event) => event !== null));
+    assert.deepEqual(events, events.toSorted((a, b) => a - b));
+  },
   async "search finds the label of every candidate and leader"(tab) {
     const missing = await tab.evaluate(() => {
       const { recording } = app;
@@ -270,6 +274,20 @@ export const shards = {
     const [, group, sender, shard] = text.match(/^(G\d+) gets a copy of (\w+)'s .*?shard:(\d+)/);
     assert.ok(panel.startsWith(`${group}.S`) && panel.startsWith(row) && isGroupInView, `${row}; ${panel}`);
     assert.match(message, new RegExp(`Install tester as ${sender} to ${row}.*shard: ${shard},`));
+  },
+  async "the get that the test observed is a step, and clicks on the selected badge reach it"(tab) {
+    await reopen(tab);
+    await press(tab, "w");
+    const [, time] = (await tab.textContent("#report")).match(/found v\d+ \(at ([\d.]+ s)/);
+    const visited = [];
+    for (let clicks = 0; clicks < 3; clicks++) {
+      const [{ x, y }] = await tab.evaluate(() => app.lanes.badges.filter(({ steps }) => steps.includes(app.selected)).map(({ x, y }) => ({ x, y })));
+      await tab.click("#lanes", { position: { x, y } });
+      await press(tab, "Shift");
+      visited.push(await tab.textContent("#now"));
+    }
+    assert.ok(visited.some((status) => status.includes(": get(") && status.endsWith(`at ${time}`)), visited.join("\n"));
+    await press(tab, "Escape");
   },
   async "a shows the rows that were folded"(tab) {
     const rows = () => tab.evaluate(() => app.lanes.rows.filter((row) => row.name.startsWith("shard ")).length);
