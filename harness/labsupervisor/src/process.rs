@@ -1,6 +1,7 @@
 //! Supervises a worker: sends it a job, checks and collects its answers, and enforces limits.
 
 mod output;
+mod starvation;
 
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -13,6 +14,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use self::output::Output;
+use self::starvation::Starvation;
 use crate::clock::Stopwatch;
 use crate::event::{Job, Request};
 use crate::handover::Handover;
@@ -28,12 +30,16 @@ const CLOSED_POLL: Duration = Duration::from_micros(500);
 /// How long to wait for a process's streams to close after it exits. They can stay open if it has left a child running.
 const LINGER: Duration = Duration::from_secs(5);
 
+/// How long a worker may wait for a CPU in all, as a multiple of its wall-time limit.
+const PATIENCE: u32 = 10;
+
 /// The maximum length of an answer, in bytes. It is generous because a report on a run with many tasks can be long.
 const LONGEST_LINE: u64 = 1 << 20;
 
 /// The limits that the supervisor enforces by killing a process. The grader's sandbox adds operating system limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits<'a> {
+    /// For a [`Worker`], this excludes the time that it spends waiting for a CPU.
     pub wall: Duration,
     /// The number of bytes to keep from the end of the process's output.
     ///
@@ -49,15 +55,19 @@ pub enum End {
     /// affect the grade.
     Ended(ExitStatus),
     OutOfTime,
+    /// The process got so little CPU time that the supervisor gave up waiting for it.
+    Starved,
     /// The process sent a message that cannot have come from the tester.
     Forged(String),
     Stopped,
 }
 
 impl End {
-    /// Returns `true` if the process was killed by a signal that neither its own code nor a resource limit would raise.
+    /// Returns `true` if the process was starved, or was killed by a signal that neither its own code nor a resource
+    /// limit would raise.
     pub fn is_from_outside(&self) -> bool {
-        matches!(self.signal(), Some("SIGKILL" | "SIGTERM" | "SIGINT" | "SIGHUP"))
+        *self == End::Starved
+            || matches!(self.signal(), Some("SIGKILL" | "SIGTERM" | "SIGINT" | "SIGHUP"))
     }
 
     /// Returns `true` if the process exceeded its wall-time or CPU-time limit.
@@ -78,6 +88,7 @@ impl End {
                 (None, None) => "the process ended".to_owned(),
             },
             End::OutOfTime => format!("more than {} s of wall time", limits.wall.as_secs()),
+            End::Starved => "the machine gave the process too little CPU time".to_owned(),
             End::Forged(what) => format!("forged: {what}"),
             End::Stopped => "stopped".to_owned(),
         }
@@ -90,6 +101,8 @@ pub struct Worker<'a> {
     launcher: Launcher,
     connection: Connection,
     time_left: Duration,
+    /// How much longer the worker may wait for a CPU.
+    patience: Duration,
     stop: &'a AtomicBool,
 }
 
@@ -104,6 +117,9 @@ struct Launcher {
 
 struct Connection {
     process: Process,
+    starvation: Starvation,
+    /// Runs from when the process was found to have exited.
+    exited: Option<Stopwatch>,
     /// The stream on which the job was sent. Closing this stream makes the worker exit, so it is kept open.
     orders: Box<dyn io::Write>,
     /// The worker's messages to the supervisor, one line each. The channel disconnects once both the message stream and
@@ -134,7 +150,8 @@ impl Launcher {
         // If the process has already exited, `receive` will report that.
         let request = Request { job: job.clone(), handover: Some(handover) };
         let _ = orders.write_all(format!("{}\n", serde_json::to_string(&request)?).as_bytes());
-        Ok(Connection { process, orders: Box::new(orders), lines })
+        let starvation = Starvation::of(process.0.id());
+        Ok(Connection { process, starvation, exited: None, orders: Box::new(orders), lines })
     }
 }
 
@@ -150,12 +167,13 @@ impl<'a> Worker<'a> {
         let mut launcher =
             Launcher { command, job: job.clone(), print: limits.print, output: Output::default() };
         let connection = launcher.launch(Handover::default())?;
-        Ok(Worker { launcher, connection, time_left: limits.wall, stop: limits.stop })
+        let (time_left, patience) = (limits.wall, limits.wall.saturating_mul(PATIENCE));
+        Ok(Worker { launcher, connection, time_left, patience, stop: limits.stop })
     }
 
     /// Replaces the process. If no new one starts, the old one's end is reported: on Unix, a kill from outside.
     fn replace(&mut self, handover: Handover) {
-        let Connection { process, orders, lines } = &mut self.connection;
+        let Connection { process, orders, lines, .. } = &mut self.connection;
         system::kill(&mut process.0);
         *orders = Box::new(io::sink());
         // Read the old output to its end, so that the new output follows it.
@@ -168,6 +186,12 @@ impl<'a> Worker<'a> {
     /// Resets the wall-time limit to `time` from now.
     pub fn allow(&mut self, time: Duration) {
         self.time_left = time;
+        self.patience = time.saturating_mul(PATIENCE);
+    }
+
+    /// Returns what remains of the wall-time limit.
+    pub fn time_left(&self) -> Duration {
+        self.time_left
     }
 
     /// Waits for the worker's next answer. If no valid answer arrives, returns the reason as the error.
@@ -178,7 +202,7 @@ impl<'a> Worker<'a> {
             }
             let status = self.connection.process.0.try_wait().ok().flatten();
             if status.is_some() {
-                self.time_left = self.time_left.min(LINGER);
+                self.connection.exited.get_or_insert_with(Stopwatch::start);
             }
 
             let waiting = Stopwatch::start();
@@ -189,16 +213,20 @@ impl<'a> Worker<'a> {
                     None => thread::sleep(CLOSED_POLL),
                 }
             }
+            let lost = self.connection.starvation.sample();
+            self.patience = self.patience.checked_sub(lost).ok_or(End::Starved)?;
+            self.time_left = self.time_left.saturating_add(lost);
             if !self.launcher.output.is_waiting_for_reader() {
                 self.time_left = self.time_left.saturating_sub(waiting.elapsed());
             }
 
+            let has_lingered = self.connection.exited.is_some_and(|it| it.elapsed() > LINGER);
             match received {
                 // On Windows, answers arrive on standard output, so skip the lines that libtest prints there first.
                 Ok(line) if cfg!(windows) && !line.starts_with(self.token()) => {}
                 Ok(line) if let Ok(handover) = self.parse(&line) => self.replace(handover),
                 Ok(line) => return self.parse(&line),
-                Err(_) if self.time_left.is_zero() => {
+                Err(_) if self.time_left.is_zero() || has_lingered => {
                     return Err(status.map_or(End::OutOfTime, End::Ended));
                 }
                 Err(_) => {}

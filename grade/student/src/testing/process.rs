@@ -1,6 +1,7 @@
 //! Runs the requested seeds in a test process, using the same supervisor as `cargo test`.
 
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use labrecord::{Answer, Seed};
@@ -13,8 +14,16 @@ pub use labsupervisor::process::{End, Limits, run, stop_after, stop_at_signals};
 /// The maximum number of bytes of a process's output that a grading run keeps.
 pub(crate) const PRINT_KEPT: u64 = 2 << 10;
 
-/// Runs tests in a child process until the child exits or has to be killed. Returns how the child ended, and the tail
-/// of its output.
+/// How a supervised process ended.
+pub struct Ending {
+    pub(crate) end: End,
+    /// The tail of its output.
+    pub(crate) printed: String,
+    /// What it left of the wall-time limit.
+    pub(crate) time_left: Duration,
+}
+
+/// Runs tests in a child process until the child exits or has to be killed.
 ///
 /// The `message` callback receives each message from the child. The callback can reject a message as forged by
 /// returning an error.
@@ -27,7 +36,7 @@ pub fn supervise(
     check_determinism: bool,
     limits: &Limits,
     mut message: impl FnMut(Answer) -> Result<(), String>,
-) -> Result<(End, String)> {
+) -> Result<Ending> {
     command.env("LAB_SUPERVISOR", "stdin").env("RUST_BACKTRACE", "0");
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut job = Job::new(seeds.to_vec(), None)?;
@@ -38,7 +47,7 @@ pub fn supervise(
     let mut worker = Worker::start(command, tests, &job, &limits).context(program)?;
     loop {
         if let Err(end) = worker.receive().and_then(|answer| message(answer).map_err(End::Forged)) {
-            return Ok((end, worker.finish()));
+            return Ok(Ending { end, time_left: worker.time_left(), printed: worker.finish() });
         }
     }
 }
