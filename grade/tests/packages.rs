@@ -182,11 +182,15 @@ fn gradescope() {
 
     course.pack("--tests=raft_3 --time-limit=45s --out=new/short.zip", 0);
     course.expect("unzip -qo new/short.zip options -d autograder/source", 0);
-    let results = grade(&packed(&course.submission(HANGS)));
-    assert!(results["output"].as_str().unwrap().starts_with("The grader stopped before"));
-    // A machine that is very busy may not even get to 3A.
-    let has_begun = !results["tests"][0]["output"].as_str().unwrap().starts_with("not finished");
-    assert_eq!(sums(&results, fields), if has_begun { "5 of 12" } else { "0 of 12" });
+    course.put("autograder/submission", &packed(&course.submission(HANGS)));
+    assert!(course.expect("cd autograder; ./run_autograder", 1).contains("give it more time"));
+    assert!(!course.0.join("autograder/results/results.json").exists());
+
+    // The package keeps the deadline's grace period, without which this work would be two days late.
+    course.set_policy(&(LATE.replace("11-25 23:59", "11-24 14:50") + "grace_minutes = 15"));
+    course.pack("--tests=raft_3 --out=new/late.zip", 0);
+    course.expect("unzip -qo new/late.zip options workspace/grade.toml -d autograder/source", 0);
+    assert_eq!(grade(&course.submission(""))["score"], 10.8);
 }
 
 /// The contract is "External Grading" in PrairieLearn's documentation, and `runJob` of its grader host: the entry point
@@ -235,9 +239,7 @@ fn prairielearn() {
     assert_eq!(course.json("pl/question/info.json")["externalGradingOptions"]["timeout"], 45);
     let results = grade(&course.submission(HANGS));
     assert!(results["message"].as_str().unwrap().starts_with("The grader stopped before"));
-    let is_partial =
-        results["score"].as_f64().is_some_and(|score| (score * 22.0 - 5.0).abs() < 1e-9);
-    assert!(is_partial || results["gradable"] == false, "{results:#}");
+    assert_eq!(results["gradable"], false);
 }
 
 /// The contract is "Advanced Autograding" in Classroom 50's wiki, and `run_entrypoint` and `validate_result` of its
@@ -299,8 +301,7 @@ fn classroom50() {
     assert!(run(Files::new(), by_hand, 2).contains("the student's own tests"));
 
     course.pack("--for=classroom50 --tests=3A,3B --time-limit=195s --out=bundle", 0);
-    grade(course.submission(HANGS), 0);
-    assert!(["5 of 12", "0 of 12"].contains(&&*score()));
+    assert!(grade(course.submission(HANGS), 1).contains("The grader stopped before"));
 }
 
 #[test]

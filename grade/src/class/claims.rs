@@ -42,7 +42,7 @@ impl<'a> Claims<'a> {
         let mut dues: BTreeMap<usize, Claim> = BTreeMap::new();
         let instants = options.instants(&texts).unwrap_or_default();
         for (number, due) in numbers.into_iter().zip(instants) {
-            dues.entry(number).or_default().add(Claim { due: Some(due), mark: None });
+            dues.entry(number).or_default().add(Claim { due: Some(due), ..Claim::default() });
         }
         let mut unknown = table.ignored();
         unknown.retain(|n| {

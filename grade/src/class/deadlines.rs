@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::note::Note;
 use crate::policy::late::Clock;
 use crate::policy::time::Time;
 
@@ -37,6 +38,9 @@ pub(crate) struct Claim {
     /// The student's own deadline.
     pub(crate) due: Option<Time>,
     pub(crate) mark: Option<Mark>,
+    /// When the sources were last committed, if that is after the submission time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) committed: Option<Time>,
 }
 
 /// A platform's statement about whether a submission is late. Durations are in seconds.
@@ -61,10 +65,14 @@ pub(crate) enum Lateness {
     Extended(u64),
     /// The submission time is unknown.
     Unknown,
+    /// The submission time is unknown, but the platform says that the work is not late.
+    MarkedOnTime,
     /// The platform marks the submission as late, but the number of days cannot be computed without a submission time.
     NeedsTime,
     /// The platform's deadline information contradicts the course deadline, or could not be parsed.
     Disputed,
+    /// The sources were committed on a later late day than the submission time says.
+    LaterCommit,
 }
 
 impl Mark {
@@ -90,7 +98,7 @@ impl Mark {
 
 impl Claim {
     pub(super) fn marked(mark: Mark) -> Claim {
-        Claim { due: None, mark: Some(mark) }
+        Claim { mark: Some(mark), ..Claim::default() }
     }
 
     pub(crate) fn add(&mut self, other: Claim) {
@@ -103,7 +111,19 @@ impl Lateness {
     pub(crate) fn days(self) -> Option<u64> {
         match self {
             Lateness::Days(days) | Lateness::Extended(days) => Some(days),
-            Lateness::Unknown | Lateness::NeedsTime | Lateness::Disputed => None,
+            Lateness::MarkedOnTime => Some(0),
+            _ => None,
+        }
+    }
+
+    /// Returns why the number of days is unknown, if it is.
+    pub(crate) fn doubt(self) -> Option<Note> {
+        match self {
+            Lateness::Days(_) | Lateness::Extended(_) | Lateness::MarkedOnTime => None,
+            Lateness::Unknown => Some(Note::TimeUnknown),
+            Lateness::NeedsTime => Some(Note::NeedsTime),
+            Lateness::Disputed => Some(Note::Disputed),
+            Lateness::LaterCommit => Some(Note::LaterCommit),
         }
     }
 }
@@ -133,7 +153,8 @@ impl Deadlines {
                 }
                 Some(Mark::Late { .. }) => Lateness::NeedsTime,
                 Some(Mark::Unclear) => Lateness::Disputed,
-                Some(Mark::NotLate) | None => Lateness::Unknown,
+                Some(Mark::NotLate) => Lateness::MarkedOnTime,
+                None => Lateness::Unknown,
             };
         };
 
@@ -146,6 +167,11 @@ impl Deadlines {
         let is_other = |own: &Time| own.0 >= due.0 + MINUTE || own.0 + MINUTE <= due.0;
         let own = claim.due.max(implied).filter(is_other).unwrap_or(due);
         let (usual, own_days) = (days(time), self.clock.days(own, time));
+        let is_later =
+            |commit| days(commit).min(self.clock.days(own, commit)) > usual.min(own_days);
+        if claim.committed.is_some_and(is_later) && !self.trusts_policy {
+            return Lateness::LaterCommit;
+        }
         if own_days < usual {
             return Lateness::Extended(own_days);
         }

@@ -37,6 +37,9 @@ pub(super) enum Evidence {
     Weak,
     /// These keys are in the name, and nobody else's are.
     Keys(Vec<String>),
+    /// Like `Keys`, but a student who is missing from the roster could have written the name: it has only a part of the
+    /// owner's name, or a word that was taken for a nickname.
+    Partial(Vec<String>),
     /// Like `Keys`, and they include both the student's number or login, and their whole name.
     TwoKeys(Vec<String>),
     /// The whole name is one of the owner's.

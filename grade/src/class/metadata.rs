@@ -46,9 +46,10 @@ impl Metadata {
         graded.filter(|one| one.submission_time < self.created_at).count()
     }
 
-    /// Returns the latest individual deadline among the submission's authors.
+    /// Returns the latest individual deadline among the submission's authors, or else the assignment's.
     pub(crate) fn own_deadline(&self) -> Option<Time> {
-        self.users.iter().filter_map(|user| user.assignment.as_ref()?.due_date).max()
+        let own = self.users.iter().filter_map(|user| user.assignment.as_ref()?.due_date);
+        own.max().or(self.assignment.due_date)
     }
 
     /// Returns `true` if this is a regrade and the authors can no longer submit.

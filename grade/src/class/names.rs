@@ -91,7 +91,8 @@ pub(super) fn entries(
         let is_allowed = !student.starts_with('.') && !student.is_empty() && !is_reserved;
         ensure!(is_allowed, "{}: a student cannot be named `{student}`", item.show());
         let mark = if canvas::is_late(&item.name) { Mark::LATE } else { Mark::NotLate };
-        let claim = Claim { due: None, mark: (has_marks && account.is_some()).then_some(mark) };
+        let claim =
+            if has_marks && account.is_some() { Claim::marked(mark) } else { Claim::default() };
         let paths = match layout {
             Layout::Single => vec![item.path],
             Layout::Class => submissions_at(&item.path, labs)?,

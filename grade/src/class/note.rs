@@ -9,17 +9,22 @@ pub(crate) enum Note {
     NoScore,
     /// The score stands, but the scan flagged some code.
     Findings,
+    /// The scan rejected a lab, and staff have neither accepted the code nor confirmed the rejection.
+    Rejected,
+    /// The upload has another version of the work, which might score higher.
+    OtherVersion,
     NotOnRoster,
     MayBeUnmatched,
     TimeUnknown,
     NeedsTime,
     Disputed,
+    LaterCommit,
     Extended,
     MarkedLate,
     Deferred,
     Unordered,
     Inferred,
-    /// The score stands, but an unmatched file points at the student.
+    /// A file that waits in `matches.csv` points at the student.
     UnmatchedFile,
     Unused(Kind),
 
@@ -40,11 +45,14 @@ impl Note {
             Note::Nothing => "nothing handed in",
             Note::NoScore => "no score yet",
             Note::Findings => "needs staff, findings of the scan",
+            Note::Rejected => "needs staff, an unreviewed rejection",
+            Note::OtherVersion => "needs staff, another version may be the finished one",
             Note::NotOnRoster => "not on the roster",
             Note::MayBeUnmatched => "may be one of those not on the roster",
             Note::TimeUnknown => "time unknown",
             Note::NeedsTime => "marked late, time unknown",
             Note::Disputed => "the platform has another deadline",
+            Note::LaterCommit => "a commit is later than the submission time",
             Note::Extended => "extended on the platform",
             Note::MarkedLate => "marked late, but no deadline applies",
             Note::Deferred => "before late days, see the term's table",
@@ -66,6 +74,7 @@ impl Note {
         use Note::{Disputed, GraderFailed, NeedsTime, NoScore, Unfinished, Unreadable};
         match self {
             Note::Unused(kind) => Kind::DOUBTS.contains(&kind),
+            Note::Rejected | Note::OtherVersion | Note::LaterCommit => true,
             _ => {
                 [Unreadable, GraderFailed, Unfinished, NeedsTime, Disputed, NoScore].contains(&self)
             }

@@ -12,6 +12,7 @@ use crate::policy::time::{ORDERS, Order, Time, Written, Zone};
 
 /// Options that name a class's tables (the roster and the submission times) and say how to interpret them.
 #[derive(Debug, Clone, Default, clap::Args, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Tables {
     /// The platform that the submissions were downloaded from [default: detected from file names].
     #[arg(long)]
@@ -40,13 +41,17 @@ pub(crate) struct Tables {
     /// is the assignment's title in the score file exported for the platform.
     #[arg(long)]
     pub(crate) assignment: Option<String>,
-    /// Use the policy's deadline even when the platform disagrees about whether a submission is
-    /// late. Exception: a student whose deadline was extended to a specific date keeps that date.
+    /// Use the policy's deadline even when the platform or a commit disagrees about how late a
+    /// submission is. Exception: a student whose deadline was extended to a specific date keeps that date.
     #[arg(long)]
     pub(crate) trust_policy: bool,
     /// Scale the exported scores to the assignment's maximum points, as given in the roster.
     #[arg(long, requires = "roster")]
     pub(super) scale: bool,
+    /// Export the tests' points as they are, although the assignment has another maximum.
+    #[arg(long, requires = "roster", conflicts_with = "scale")]
+    #[serde(default)]
+    pub(super) raw: bool,
     /// Accept every suggestion in matches.csv that has no decision. A suggestion can be wrong.
     #[arg(long, requires = "roster")]
     pub(crate) accept_suggestions: bool,

@@ -2,12 +2,14 @@
 //!
 //! The file contains only the score and the columns that identify a student, so importing it changes nothing else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Not;
 
 use anyhow::{Result, bail};
 use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde::{Deserialize, Serialize};
 
+use super::grade::rounded;
 use super::spreadsheet::{harmless, number, text};
 use super::table::{Row, Table};
 use crate::files::text::key;
@@ -38,6 +40,36 @@ pub(crate) struct Sheet {
     pub(crate) maximum: Option<f64>,
     /// If `true`, scores are scaled to `maximum`.
     pub(crate) scale: bool,
+    /// If `true`, scores are exported as they are, whatever `maximum` is.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) raw: bool,
+    /// The students' grades on the platform, where `Gradebook::unused` does not have them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) grades: BTreeMap<String, String>,
+    /// The scores that were exported earlier, each after the platform's id for the student.
+    #[serde(skip)]
+    pub(crate) exported: BTreeSet<[String; 2]>,
+    /// The students' grades on the platform that somebody else has entered.
+    #[serde(skip)]
+    pub(crate) foreign: BTreeMap<String, String>,
+}
+
+/// The points of a grading run's tests.
+#[derive(Clone, Copy)]
+pub(crate) struct Total {
+    pub(crate) points: f64,
+    /// The share of `points` that comes from the stress tests and the tests with real processes.
+    pub(crate) bonus: f64,
+}
+
+/// The scores that an export file has.
+#[derive(Default)]
+pub(crate) struct Export<'a> {
+    pub(crate) scores: Vec<(&'a str, f64)>,
+    /// The students who are left out, so that they keep a grade that somebody else has entered.
+    pub(crate) kept: Vec<&'a str>,
+    /// The students whose scores were lowered to the platform's maximum.
+    pub(crate) capped: Vec<&'a str>,
 }
 
 /// An assignment, parsed from a column header in a platform's gradebook.
@@ -52,6 +84,15 @@ pub(super) struct Students<'a> {
     pub(super) names: Vec<&'a str>,
 }
 
+impl<'a> Export<'a> {
+    /// Returns the lists of students that staff should know about, each with a title.
+    pub(crate) fn remarks(&self) -> impl Iterator<Item = (&'static str, &[&'a str])> {
+        let kept = "not exported over another grade; to replace it, clear its cell in the roster";
+        let capped = "exported as the maximum, because Moodle ignores higher scores";
+        [(kept, &*self.kept), (capped, &*self.capped)].into_iter().filter(|it| !it.1.is_empty())
+    }
+}
+
 impl Students<'_> {
     pub(super) fn rows(&self) -> impl Iterator<Item = (&str, &Row)> {
         self.names.iter().copied().zip(&self.table.rows)
@@ -59,14 +100,40 @@ impl Students<'_> {
 }
 
 impl Sheet {
-    /// Returns the platform's maximum points for the assignment, if that maximum differs from `most`. `most` is the
-    /// total points of the tests. Always returns `None` if scores are scaled to the platform's maximum.
-    pub(crate) fn other_maximum(&self, most: f64) -> Option<f64> {
-        self.maximum.filter(|maximum| !self.scale && (maximum - most).abs() > 0.001)
+    /// Says why nothing may be exported, if the platform's maximum is not the tests' and staff have not chosen a remedy.
+    pub(crate) fn misfit(&self, Total { points, bonus }: Total) -> Option<String> {
+        let maximum = self.maximum.filter(|_| !self.scale && !self.raw)?;
+        let fits = [points, points - bonus].iter().any(|total| (maximum - total).abs() < 0.006);
+        let (file, points) = (&self.file, rounded(points));
+        (!fits).then(|| {
+            format!("no {file}: the assignment has {maximum} points, not {points}; pass --scale or --raw")
+        })
     }
 
-    /// Formats the file with these students' scores, which are out of `most` points.
-    pub(crate) fn text(&self, most: f64, scores: &[(&str, f64)]) -> Result<String> {
+    /// Converts final scores to the platform's, and selects those that may be exported.
+    pub(crate) fn export<'a>(
+        &self,
+        total: Total,
+        scores: impl Iterator<Item = (&'a str, f64)>,
+    ) -> Export<'a> {
+        let scaled_to = self.maximum.filter(|_| self.scale && total.points > 0.0);
+        let factor = scaled_to.map_or(1.0, |maximum| maximum / total.points);
+        let cap = self.maximum.filter(|_| self.file == MOODLE).unwrap_or(f64::INFINITY);
+        let mut export = Export::default();
+        for (student, score) in scores.filter(|(student, _)| self.rows.contains_key(*student)) {
+            let score = rounded(score * factor);
+            let exported = score.min(cap);
+            if self.foreign.get(student).is_some_and(|grade| *grade != number(Some(exported))) {
+                export.kept.push(student);
+            } else {
+                export.capped.extend((score > cap).then_some(student));
+                export.scores.push((student, exported));
+            }
+        }
+        export
+    }
+
+    pub(crate) fn text(&self, total: Total, export: &Export) -> Result<String> {
         let quotes =
             if self.file == BLACKBOARD { QuoteStyle::Always } else { QuoteStyle::Necessary };
         let mut writer = WriterBuilder::new()
@@ -81,17 +148,12 @@ impl Sheet {
                 "Points Possible",
                 "",
                 "",
-                &number(self.maximum.or(Some(most))),
+                &number(self.maximum.or(Some(total.points))),
             ])?;
         }
-        let factor =
-            self.maximum.filter(|_| self.scale && most > 0.0).map_or(1.0, |maximum| maximum / most);
-        for (student, score) in scores {
-            let Some(cells) = self.rows.get(*student) else { continue };
-            let cells = cells.iter().map(|cell| harmless(cell));
-            writer.write_record(
-                cells.chain([number(Some(score * factor))]).chain(last_cell.clone()),
-            )?;
+        for (student, score) in &export.scores {
+            let cells = self.rows[*student].iter().map(|cell| harmless(cell));
+            writer.write_record(cells.chain([number(Some(*score))]).chain(last_cell.clone()))?;
         }
         text(writer)
     }

@@ -106,14 +106,15 @@ impl Unused {
         self.0.values().flatten().map(|fact| (fact.kind, &*fact.subject)).collect()
     }
 
-    /// Removes all facts with this kind and subject. Returns `true` if there were any.
-    pub(super) fn remove(&mut self, kind: Kind, subject: &str) -> bool {
-        let had_any = self.subjects().contains(&(kind, subject));
-        self.0.retain(|_, facts| {
-            facts.retain(|fact| fact.kind != kind || fact.subject != subject);
+    /// Removes all facts with this kind and subject, and returns the detail of each student's.
+    pub(super) fn remove(&mut self, kind: Kind, subject: &str) -> BTreeMap<String, String> {
+        let mut details = BTreeMap::new();
+        self.0.retain(|student, facts| {
+            let removed = facts.extract_if(.., |fact| fact.kind == kind && fact.subject == subject);
+            details.extend(removed.map(|fact| (student.clone(), fact.detail)));
             !facts.is_empty()
         });
-        had_any
+        details
     }
 
     /// Returns the facts about a student, sorted by kind.

@@ -95,10 +95,13 @@ impl Values {
 
     fn add_submissions(&mut self, book: &Gradebook) {
         for row in &book.rows {
-            let Claim { due, mark } = book.deadlines.claim(&row.submission);
+            let Claim { due, mark, committed } = book.deadlines.claim(&row.submission);
+            // Beside a time, this mark matters only for the days late, and earlier releases did not always record it.
+            let mark = mark.filter(|mark| *mark != Mark::NotLate || row.time.is_none());
             let days = book.lateness(row).days();
             let mut values = vec![
                 ("time", row.time.map(String::from)),
+                ("later commit", committed.map(String::from)),
                 ("individual deadline", due.map(String::from)),
                 ("platform's late status", mark.map(describe)),
                 ("days late", Some(days.map_or("unknown".to_owned(), |days| days.to_string()))),

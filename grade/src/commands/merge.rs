@@ -61,14 +61,11 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
         ledger.write(MATCHES, table)?;
         ledger.close()?;
     }
-    let results = Results::new(out, whole)?;
+    let results = Results::new(out, whole, Some(&shards[0]))?;
     for (shard, name) in graded {
         results.copy(&name, shard)?;
     }
-    let (whole, is_settled) = results.close(Origin::Merge)?;
-    let good = is_settled
-        && whole.rows.iter().all(|row| whole.score(row).is_some() && !row.has_findings());
-    Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    results.close(Origin::Merge)
 }
 
 /// Fails if merging would miss a note from staff. `graded` pairs each submission with the shard that grades it.

@@ -55,8 +55,8 @@ pub struct Options {
     /// The labs, parts or tests to grade, such as `raft_3` or 3A,3B [default: the labs in grade.toml].
     #[arg(long, value_delimiter = ',')]
     tests: Vec<String>,
-    /// The platform's time limit per submission. Grading stops before the limit and reports the
-    /// points earned so far [default: 10m; 15m for Classroom 50].
+    /// The platform's time limit per submission. Grading stops before the limit, and then withholds
+    /// the score [default: 10m; 15m for Classroom 50].
     #[arg(long, value_parser = humantime::parse_duration)]
     time_limit: Option<Duration>,
     /// The name under which you will publish the Docker image (required for PrairieLearn).

@@ -49,9 +49,10 @@ const TABLE: &str = "term.csv";
 
 /// Combine grading runs into a term gradebook, applying slip days and late penalties.
 ///
-/// Exits with code 1 if any student is missing a score for a graded assignment, or if a file still
-/// waits in a grading run's matches.csv.
+/// Exits with code 1 if any student is missing a score for a graded assignment, if a file still
+/// waits in a grading run's matches.csv, or if an export needs --scale or --raw.
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct Options {
     /// Output folders from `grade run` or `grade merge`. Use NAME=FOLDER to select which run counts
     /// for the assignment NAME.
@@ -72,6 +73,13 @@ pub struct Options {
     /// A student who has been granted a later due date keeps that date.
     #[arg(long)]
     trust_policy: bool,
+    /// Scale the exported scores to each assignment's maximum on the platform, unless its grading
+    /// run had --raw.
+    #[arg(long)]
+    scale: bool,
+    /// Export the tests' points as they are, unless the grading run had --scale.
+    #[arg(long, conflicts_with = "scale")]
+    raw: bool,
     /// Accept every suggestion in matches.csv that has no decision. A suggestion can be wrong.
     #[arg(long)]
     accept_suggestions: bool,
@@ -103,20 +111,28 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
             out.display()
         );
     }
-    let gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
+    let mut gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
+    for (assignment, grading) in course.assignments.iter().zip(&mut gradings) {
+        let Some(Graded { folder, book, sheet: Some(sheet), .. }) = grading else { continue };
+        // A grading run that was not made for an assignment may have exported its own scores.
+        sheet.recall(&folder.join(&sheet.file))?;
+        if let Some(out) = &out {
+            sheet.recall(&out.join(table::file_name(assignment, sheet)))?;
+        }
+        sheet.protect(&book.unused);
+    }
     let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
 
     print(&term.summary()?);
-    let warning = term.unreviewed()?;
     match &options.out {
-        Some(out) => term.write(out, warning.is_empty())?,
+        Some(out) => term.write(out)?,
         None => {
             print("\npass --out FOLDER to write term.csv and export scores for your platform\n");
         }
     }
-    eprint!("{warning}");
     let is_complete = term.accounts.iter().all(|one| one.total.is_some() && !term.waits(one));
-    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let fits = term.gradings.iter().flatten().all(|grading| grading.misfit().is_none());
+    Ok(if is_complete && fits { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 impl Term {
@@ -143,11 +159,12 @@ impl Term {
         })
     }
 
-    fn write(&self, out: &Path, is_reviewed: bool) -> Result<()> {
+    fn write(&self, out: &Path) -> Result<()> {
         let table = self.table()?;
         let for_excel = ("term-excel.csv".to_owned(), spreadsheet::with_mark(&table));
         let sheets = self.sheets()?;
-        let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(sheets.clone());
+        let exports = sheets.iter().map(|(name, _, text)| (name.clone(), text.clone()));
+        let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(exports);
         let files: Vec<(String, String)> = files.chain(self.reports()?).collect();
 
         scratch::create_folder(out, 0o700)?;
@@ -164,16 +181,16 @@ impl Term {
             }
         }
         files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
+        sheets.iter().try_for_each(|(name, sheet, _)| sheet.remember(&out.join(name)))?;
         ledger.close()?;
 
         print(&format!("\nterm gradebook: {}\n", out.join(TABLE).display()));
         print(&format!("student reports: {}\n", out.join(FEEDBACK).display()));
         if !sheets.is_empty() {
-            let names: Vec<&str> = sheets.iter().map(|(name, _)| &**name).collect();
+            let names: Vec<&str> = sheets.iter().map(|(name, ..)| &**name).collect();
             let names = names.join(", ");
-            let when = if is_reviewed { "" } else { "after reviewing the scan's findings, " };
             print(&format!(
-                "{when}import these files from the --out folder, not those from `grade run`: \
+                "import these files from the --out folder, not those from `grade run`: \
                  {names}\n"
             ));
             for grading in self.gradings.iter().flatten().filter(|one| one.sheet.is_none()) {

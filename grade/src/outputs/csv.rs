@@ -1,10 +1,9 @@
-//! Writes `grades.csv`, `students.csv` and the score exports. An unknown score is left empty, not written as 0.
+//! Writes `grades.csv` and `students.csv`. An unknown score is left empty, not written as 0.
 
 use anyhow::Result;
 
 use super::details::AllDetails;
 use crate::class::gradebook::{Gradebook, StudentScore};
-use crate::class::sheet::Sheet;
 use crate::class::spreadsheet::{harmless, number, text, writer};
 
 /// Formats `grades.csv`, which has a line for each submission.
@@ -51,7 +50,7 @@ pub(crate) fn students(
         "days_late",
         "notes",
     ])?;
-    for StudentScore { student, row, days_late, score, notes } in standings {
+    for StudentScore { student, row, days_late, score, notes, .. } in standings {
         let mut notes: Vec<&str> = notes.iter().map(|note| note.text()).collect();
         notes.extend(row.and_then(|row| details.get(&row.submission)?.uncompiled.as_deref()));
         writer.write_record([
@@ -65,10 +64,4 @@ pub(crate) fn students(
         ])?;
     }
     text(writer)
-}
-
-/// Formats the score export for a platform.
-pub(crate) fn sheet(book: &Gradebook, sheet: &Sheet, standings: &[StudentScore]) -> Result<String> {
-    let scores = standings.iter().filter_map(|one| Some((one.student, one.score_in(sheet)?)));
-    sheet.text(book.max_score(), &scores.collect::<Vec<_>>())
 }

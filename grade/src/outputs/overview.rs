@@ -1,6 +1,6 @@
 //! The data shared by a grading run's summary and overview page: the failing tests, and what staff should review.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::details::{AllDetails, Details};
 use crate::class::grade::rounded;
@@ -14,14 +14,26 @@ const MANY: usize = 5;
 const DECIDE: &str = "In matches.csv, say whose each file is. Then rerun the grader.";
 
 /// The concerns that may leave a student without a correct score, most urgent first, each with advice.
-const URGENT: [(Note, &str); 17] = [
+const URGENT: [(Note, &str); 20] = [
     (Note::Unreadable, "Repack the submission and rerun the grader."),
     (Note::GraderFailed, "Rerun the grader. If it fails again, enter a score on your platform."),
-    (Note::Unfinished, "Rerun the grader to finish the remaining tests."),
+    (Note::Unfinished, "Rerun the grader to finish the remaining tests, or give it more time."),
+    (
+        Note::Rejected,
+        "Read the flagged code. Accept it with --reviewed NAME, or uphold the rejection with --confirm NAME.",
+    ),
+    (
+        Note::OtherVersion,
+        "Repack the submission with only the finished version, or keep the graded one with --confirm NAME.",
+    ),
     (Note::NeedsTime, "Add the submission time to --times and rerun the grader."),
     (
         Note::Disputed,
         "Check `due` and --time-zone. Give an extension as `extra_days` or `due` in the roster, or pass --trust-policy.",
+    ),
+    (
+        Note::LaterCommit,
+        "Check out the commit that was handed in, correct the time in --times, or pass --trust-policy.",
     ),
     (
         Note::Unused(Kind::LaterCode),
@@ -52,17 +64,17 @@ const URGENT: [(Note, &str); 17] = [
 /// The least urgent concerns, each with advice. They are listed last. A concern that is in neither `URGENT` nor
 /// `MINOR`, such as a lab that does not compile, is listed between the two groups.
 const MINOR: [(Note, &str); 14] = [
-    (Note::TimedOut, "If the machine was overloaded, delete these results and rerun the grader."),
+    (Note::TimedOut, "The solution exceeded its limits, so the score stands."),
     (Note::PassedOver, "Check that the right version was graded."),
     (Note::IgnoredCode, "Check that the work does not depend on them."),
     (
         Note::Unused(Kind::Excused),
         "They need no score, and are omitted from the platform import file.",
     ),
-    (Note::Unused(Kind::Grade), "Importing a new score replaces it."),
+    (Note::Unused(Kind::Grade), "The export replaces it only if it came from an earlier export."),
     (Note::Unused(Kind::Upload), "Check that it is not part of the work."),
     (Note::Unused(Kind::Cell), "Check that it does not affect the grade."),
-    (Note::TimeUnknown, "Add the time to --times. Until then, this run applies no late penalty."),
+    (Note::TimeUnknown, "Add the submission time to --times and rerun the grader."),
     (Note::Extended, "Their late days count from their own deadline."),
     (Note::MarkedLate, "No penalty applies unless you set a deadline in grade.toml."),
     (Note::Deferred, "`grade term` applies the late penalties."),
@@ -119,10 +131,14 @@ impl Rate {
     }
 }
 
+/// Returns what staff should do about a note.
+pub(crate) fn advice(note: Note) -> Option<&'static str> {
+    URGENT.iter().chain(&MINOR).find(|(other, _)| *other == note).map(|(_, advice)| *advice)
+}
+
 impl Concern<'_> {
     pub(crate) fn advice(&self) -> Option<&'static str> {
-        let mut all = URGENT.iter().chain(&MINOR);
-        all.find(|(note, _)| Some(*note) == self.note).map(|(_, advice)| *advice)
+        advice(self.note?)
     }
 
     pub(crate) fn is_urgent(&self) -> bool {
@@ -159,29 +175,23 @@ impl<'a> Overview<'a> {
 
     /// Returns the score export's file name and the students missing from it, if there are any.
     pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&StudentScore<'a>>)> {
-        let sheet = self.book.sheet.as_ref()?;
-        let lacks = |standing: &&StudentScore| standing.score_in(sheet).is_none();
+        let (sheet, export) = self.book.export(&self.standings)?;
+        let exported = BTreeMap::from_iter(export.scores);
+        let lacks = |standing: &&StudentScore| !exported.contains_key(standing.student);
         let left_out: Vec<_> = self.standings.iter().filter(lacks).collect();
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
 
-    /// Returns `true` if any student has no score and is not excused. If the grading run is split into shards, this
-    /// skips students who have a submission in another shard.
-    pub(crate) fn lacks_a_score(&self) -> bool {
+    /// Returns the reasons for which scores are withheld, apart from those of students with work in another shard.
+    pub(crate) fn withheld(&self) -> BTreeSet<Note> {
         let rows = self.book.rows_by_student();
-        self.standings.iter().any(|standing| {
-            let is_here = rows[standing.student].iter().all(|row| row.marks.is_some());
-            is_here && standing.notes.contains(&Note::NoScore)
-        })
+        let is_here = |one: &&StudentScore| rows[one.student].iter().all(|row| row.marks.is_some());
+        self.standings.iter().filter(is_here).flat_map(|one| one.withheld.clone()).collect()
     }
 
-    /// Returns a warning if the assignment's points on the platform differ from the tests' total.
+    /// Says why there is no export, if the assignment's points on the platform differ from the tests' total.
     pub(crate) fn other_scale(&self) -> Option<String> {
-        let (sheet, most) = (self.book.sheet.as_ref()?, rounded(self.book.max_score()));
-        let (file, maximum) = (&sheet.file, sheet.other_maximum(most)?);
-        Some(format!(
-            "{file} has scores out of {most}, but the assignment has {maximum} points; --scale converts them"
-        ))
+        self.book.sheet.as_ref()?.misfit(self.book.total())
     }
 }
 
@@ -228,6 +238,10 @@ fn concerns<'a>(
                 text: text.to_owned(),
             });
         }
+    }
+    for (title, students) in book.export(standings).iter().flat_map(|it| it.1.remarks()) {
+        let case = |name: &&'a str| Case { name, row: None, text: String::new() };
+        cases.insert((title, None), students.iter().map(case).collect());
     }
     for StudentScore { student, row, notes, .. } in standings {
         // The loop above has already listed the scan findings, along with their source lines.
@@ -276,7 +290,7 @@ fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(Topic<'a>
         is_unreadable.then_some((Note::Unreadable, problem)),
         (marks.needs_staff && !is_unreadable).then_some((Note::GraderFailed, problem)),
         (marks.passed_over > 0).then_some((Note::PassedOver, text(|details| &details.passed_over))),
-        (marks.findings > 0).then_some((Note::Findings, text(|details| &details.findings))),
+        marks.has_findings().then_some((Note::Findings, text(|details| &details.findings))),
         marks.timed_out.then_some((Note::TimedOut, text(|details| &details.timed_out))),
         (!marks.complete).then_some((Note::Unfinished, "")),
     ];

@@ -71,7 +71,7 @@ pub(crate) fn page(overview: &Overview) -> Result<String, fmt::Error> {
 impl<'a> Page<'a> {
     fn navigation(&mut self) -> fmt::Result {
         self.html.push_str("<nav><a href=#tests>Tests</a> <a href=#students>Students</a>");
-        let sheet = self.overview.book.sheet.as_ref().map(|sheet| &*sheet.file);
+        let sheet = self.overview.book.export(&[]).map(|(sheet, _)| &*sheet.file);
         for file in ["students-excel.csv", "grades-excel.csv"].into_iter().chain(sheet) {
             write!(self.html, r#" <a href="{}">{}</a>"#, address(&[file]), escaped(file))?;
         }

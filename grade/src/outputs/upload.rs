@@ -60,6 +60,9 @@ pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     ledger.write(name, archive::zip(&upload)?)?;
     ledger.close()?;
     eprintln!("{name} has the feedback for {}", counted(addressed.len() as u64, "submission"));
+    if name == MOODLE {
+        eprintln!("upload the scores before {name}: afterwards, Moodle ignores them as outdated");
+    }
     for (why, students) in left_out {
         eprintln!("not in {name}, because {why}: {}", Vec::from_iter(students).join("; "));
     }

@@ -310,8 +310,12 @@ fn a_term_gives_the_same_results_before_and_after_the_run_is_repeated() {
     let files = ["al_11", "bobby_12", "cy_13", "cyrus_14", "Di", "1001_essay.pdf"];
     let times = files.iter().zip(20..).map(|(file, day)| format!("{file},2026-11-{day} 9:00Z\n"));
     course.write("times.csv", &format!("submission,time\n{}", times.collect::<String>()));
-    let run =
-        |flag| course.command(&format!("{OPTIONS} --times=times.csv{flag}")).output().unwrap();
+    let run = |flag| {
+        course
+            .command(&format!("{OPTIONS} --times=times.csv --trust-policy{flag}"))
+            .output()
+            .unwrap()
+    };
     let term = |flag: &str| {
         let mut term = command(&course.0, &["term", "--root=toy", "--out=term", "out"]);
         let ended = term.args(flag.split_whitespace()).output().unwrap().status;

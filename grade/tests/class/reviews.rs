@@ -34,7 +34,7 @@ fn a_review_covers_one_submission_until_its_sources_change() {
 
 #[test]
 #[ignore = "make e2e"]
-fn the_term_warns_of_unreviewed_scores() {
+fn the_term_exports_and_lists_flagged_work() {
     let course = Course::new("class-unreviewed", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
     course.hand_in("al_11_901_lab", SWITCH);
     // A syntax error needs no review.
@@ -43,12 +43,9 @@ fn the_term_warns_of_unreviewed_scores() {
 
     course.run("--out=out --assignment=lab", 1);
     let printed = term();
-    assert!(
-        printed.contains("warning: lab-canvas.csv has 1 unreviewed score: al_11\n"),
-        "{printed}"
-    );
+    assert!(printed.contains("of the scan (1): al in lab\n  the score stands"), "{printed}");
     course.expect_in("term/lab-canvas.csv", "al_11,11,,35");
 
     course.run("--out=out --assignment=lab --reviewed=al_11", 0);
-    assert!(!term().contains("review"));
+    assert!(!term().contains("scan"));
 }

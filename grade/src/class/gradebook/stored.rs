@@ -18,7 +18,8 @@ use crate::files::read_json;
 /// 4. `guesses`, `recipients` and the kind `contested`
 /// 5. `viewers`, the state of `matches.csv` in `guesses`, and `is_other_type` in `recipients`
 /// 6. `numbers` in `deadlines`
-const VERSION: u32 = 6;
+/// 7. `has_rejected_lab` and `confirmed` in marks, `committed` in claims, and `raw` and `grades` in `sheet`
+const VERSION: u32 = 7;
 
 impl Gradebook {
     /// Reads the gradebook in a grading run's output folder.
@@ -60,8 +61,14 @@ impl Gradebook {
     /// higher one would outdate the reports that staff have edited.
     fn version(&self) -> u32 {
         let can_open = self.recipients.values().all(Recipient::can_open);
-        if !self.deadlines.numbers.is_empty() {
+        let mut marks = self.rows.iter().filter_map(|row| row.marks.as_ref());
+        if marks.any(|marks| marks.has_rejected_lab || marks.confirmed)
+            || self.deadlines.claims.values().any(|claim| claim.committed.is_some())
+            || self.sheet.iter().any(|sheet| sheet.raw || !sheet.grades.is_empty())
+        {
             VERSION
+        } else if !self.deadlines.numbers.is_empty() {
+            6
         } else if !self.guesses.rows.is_empty() || !self.viewers.is_empty() || !can_open {
             5
         } else if !self.guesses.is_empty() || !self.recipients.is_empty() {
@@ -71,7 +78,7 @@ impl Gradebook {
         }
     }
 
-    /// Returns a copy with only the facts that scores and the students' reports depend on. The others must not make a
+    /// Returns a copy with only the facts that points and the students' reports depend on. The others must not make a
     /// file that staff have edited out of date, since an earlier release graded the same class without recording them.
     pub(crate) fn for_scores(&self) -> Gradebook {
         let mut book = self.clone();

@@ -65,6 +65,11 @@ fn canvas_marks_are_checked_against_the_times() {
         scores(&files, roster, &times, options)
     };
     let roster = "student\nAl\nBo";
+    // No file is marked, because the only student who missed the deadline has an extension on Canvas.
+    let times = "student,time\nAl,2026-11-28 12:00\nBo,2026-11-25 12:00";
+    let unmarked = |options| scores(&[files[0], "bo_12_902_lab.zip"], roster, times, options);
+    assert_eq!(unmarked(in_utc()), format!("{DISPUTED}; Bo 100"));
+    assert_eq!(unmarked(Tables { trust_policy: true, ..in_utc() }), "Al 70; Bo 100");
     assert_eq!(
         scores(&files, roster, "", Tables::default()),
         "Al 100 time unknown; Bo ? marked late, time unknown"
@@ -154,7 +159,7 @@ fn github_classroom_grades_identify_repository_owners() {
         assert_eq!(read(&["lab-al-1", "lab-bo"]), "Al 90; Bo 100");
         assert_eq!(
             read(&["lab-al.zip", "lab-al-1", "lab-bo"]),
-            "Al 90; Bo 100; lab-al 100 time unknown"
+            "Al 90; Bo 100; lab-al ? time unknown"
         );
     }
 }

@@ -78,7 +78,8 @@ pub(super) fn sheet(class: &Class) -> (String, String) {
         row.marks = Some(Marks { complete: true, passed: vec![Some(4)], ..Marks::default() });
     }
     (
-        csv::sheet(&book, book.sheet.as_ref().unwrap(), &book.standings())
+        book.export(&book.standings())
+            .map_or(Ok(String::new()), |(sheet, export)| sheet.text(book.total(), &export))
             .unwrap()
             .replace('\r', ""),
         book.summary(),
@@ -226,9 +227,10 @@ fn the_canvas_export_does_not_credit_a_namesake() {
         \"Ruiz, Omar (12)\",12,B,40\n";
     assert_eq!((&*file, summary.contains("--scale")), (expected, false));
     let (file, summary) = sheet(&class(&CANVAS, export, "", options(false)).unwrap());
-    assert!(
-        file.contains(",11,A,80\n") && summary.contains("out of 100, but the assignment has 50")
-    );
+    let said = "no canvas.csv: the assignment has 50 points, not 100; pass --scale or --raw";
+    assert!(file.is_empty() && summary.contains(said), "{summary}");
+    let raw = Tables { raw: true, ..options(false) };
+    assert!(sheet(&class(&CANVAS, export, "", raw).unwrap()).0.contains(",11,A,80\n"));
 
     let (file, _) = sheet(&class(&CANVAS[1..], "", "", Tables::default()).unwrap());
     assert_eq!(file, "Student,ID,Section,raftlab\nPoints Possible,,,100\nruizomar_12,12,,80\n");

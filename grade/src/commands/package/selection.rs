@@ -10,15 +10,18 @@ use lablearn::handout::Reader;
 use serde_json::{Value, json};
 
 use crate::commands::run;
+use crate::files::lenient;
 use crate::files::workspace::Files;
 use crate::labs::Labs;
 use crate::labs::test_names::{self, REAL};
-use crate::policy::{Choice, Policy, Terms};
+use crate::policy::{Choice, Policy, Terms, late};
 use crate::print::print;
 use crate::testing::cargo::Build;
 
 pub(super) struct Selection {
     policy: Policy,
+    /// The `[late]` table as it is written, since `policy` has neither its time zone nor its grace period.
+    late: Option<late::Table<String>>,
     choice: Choice,
     /// The parts that are graded, with their points.
     pub(super) parts: Vec<(String, f64)>,
@@ -64,7 +67,8 @@ impl Selection {
 
         let mut choice = Choice::find(None, root)?;
         choice.labs = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
-        Ok(Selection { policy, choice, parts: print_parts(&terms) })
+        let late = lenient::find(None, root, late::Table::parse)?;
+        Ok(Selection { policy, late, choice, parts: print_parts(&terms) })
     }
 
     /// Adds `grade.toml` to a workspace, and checks that a grader reads it there as it is meant.
@@ -74,7 +78,9 @@ impl Selection {
         let mut choice = self.choice.clone();
         choice.reference.retain(is_there);
         choice.supplied.retain(is_there);
-        let tables = [json!(choice), json!(self.policy)];
+        let mut policy = json!(self.policy);
+        policy["late"] = json!(self.late);
+        let tables = [json!(choice), policy];
         let text: String = tables.iter().flat_map(settings).map(|line| line + "\n").collect();
         let check = || {
             ensure!(Policy::parse(&text)? == self.policy, "its policy differs from the course's");

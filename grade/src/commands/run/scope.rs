@@ -70,14 +70,21 @@ impl Scope {
         Ok(self.all.clone().with(choice)?.narrowed_to(&self.tests))
     }
 
+    /// Returns `true` if only `grade term` may export the scores, because they lack the course's late penalties.
+    pub(super) fn is_for_term(&self) -> bool {
+        self.assignment.is_some() || self.course.assignments.iter().any(|one| one.due.is_some())
+    }
+
     /// Returns a hint for staff about applying late penalties, if the course has assignments.
     pub(super) fn next_step(&self) -> &'static str {
         match &self.assignment {
             Some(_) => {
                 "run `grade term` to apply late penalties and export scores for your platform\n"
             }
-            None if self.course.assignments.is_empty() => "",
-            None => "no deadline applies to these scores: select an assignment with --assignment\n",
+            None if self.is_for_term() => {
+                "no deadline applies to these scores, so only `grade term` exports them\n"
+            }
+            None => "",
         }
     }
 

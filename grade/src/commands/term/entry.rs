@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::class::note::Note as OfRun;
-use crate::class::unused::Kind;
+use crate::outputs::overview::advice;
 
 /// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -26,8 +26,8 @@ pub(super) struct Entry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Note {
     NoScore,
-    /// The grading run could not use some of its input, so it withheld the score.
-    InDoubt(Kind),
+    /// The score is withheld for a reason that must be resolved in the grading run.
+    InDoubt(OfRun),
     TimeUnknown,
     Disputed,
     OrderUnknown,
@@ -98,11 +98,24 @@ impl Outcome {
     }
 }
 
+impl From<OfRun> for Note {
+    /// Converts a reason to withhold a score.
+    fn from(reason: OfRun) -> Note {
+        match reason {
+            OfRun::Unreadable | OfRun::GraderFailed | OfRun::Unfinished => Note::NoScore,
+            OfRun::TimeUnknown | OfRun::NeedsTime => Note::TimeUnknown,
+            OfRun::Disputed => Note::Disputed,
+            OfRun::Unordered => Note::OrderUnknown,
+            _ => Note::InDoubt(reason),
+        }
+    }
+}
+
 impl Note {
     pub(super) fn text(self) -> &'static str {
         match self {
             Note::NoScore => "needs staff, or is not graded yet",
-            Note::InDoubt(kind) => kind.title(),
+            Note::InDoubt(reason) => reason.text(),
             Note::ExcuseStays => "stays excused on the platform",
             Note::TimeUnknown => "time unknown",
             Note::Disputed => OfRun::Disputed.text(),
@@ -124,10 +137,14 @@ impl Note {
         }
     }
 
-    /// If this note marks a score as unresolved, returns advice for staff on how to resolve the score.
+    /// Returns what staff should do about this note, if anything.
     pub(super) fn remedy(self) -> Option<&'static str> {
         match self {
             Note::NoScore => Some("rerun `grade run` to finish, or set `score` in --exceptions"),
+            Note::InDoubt(OfRun::Rejected) => Some(
+                "rerun `grade run` with --reviewed NAME or --confirm NAME, or set `score` in --exceptions",
+            ),
+            Note::InDoubt(OfRun::LaterCommit) => advice(OfRun::LaterCommit),
             Note::InDoubt(_) => {
                 Some("see the grading run's index.html, or set `score` in --exceptions")
             }
@@ -139,6 +156,9 @@ impl Note {
             Note::Absent => Some("set `excused`, `dropped`, `score` or `name` in --exceptions"),
             Note::MayBeUnmatched | Note::NotOnRoster => {
                 Some("see the grading run's matches.csv, or set `name` in --exceptions")
+            }
+            Note::Findings => {
+                Some("the score stands; read the flagged code in the grading run's index.html")
             }
             Note::BalanceUnknown => Some("grade or resolve that assignment first"),
             _ => None,

@@ -82,7 +82,10 @@ pub(super) fn assign(
         };
         matches::apply(folder, &mut settings, &mut book, labs, options.accept_suggestions)?;
         book.deadlines.trusts_policy |= options.trust_policy;
-        let graded = Graded::new(folder, settings, book);
+        let mut graded = Graded::new(folder, settings, book);
+        if let Some(sheet) = graded.sheet.as_mut().filter(|sheet| !sheet.scale && !sheet.raw) {
+            (sheet.scale, sheet.raw) = (options.scale && sheet.maximum > Some(0.0), options.raw);
+        }
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
                 "{} and {shown} are both grading runs for {name}: select one with {name}=FOLDER, \
@@ -190,6 +193,10 @@ impl Graded {
             members,
             staff: settings.staff,
         }
+    }
+
+    pub(super) fn misfit(&self) -> Option<String> {
+        self.sheet.as_ref()?.misfit(self.book.total())
     }
 
     /// Returns `true` if this run has a roster and the name is not on it.

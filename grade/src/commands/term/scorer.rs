@@ -8,9 +8,10 @@ use super::entry::{Entry, Note, Outcome, common};
 use super::exceptions::header;
 use super::gradings::Graded;
 use super::students::Student;
-use crate::class::deadlines::{Deadlines, Lateness, Mark};
+use crate::class::deadlines::{Deadlines, Lateness};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Row};
+use crate::class::note::Note as OfRun;
 use crate::class::sheet::Sheet;
 use crate::class::unused::Kind;
 use crate::policy::course::Assignment;
@@ -21,9 +22,8 @@ pub(super) struct Scorer<'a> {
     n: usize,
     assignment: &'a Assignment,
     grading: &'a Graded,
-    /// A scratch gradebook with the same tests as the grading run. It is filled with one student's submissions at a
-    /// time, to determine which submission counts towards the grade. Its deadlines are the run's, but count late days
-    /// by the assignment's rules.
+    /// A copy of the run's gradebook that counts late days by the assignment's rules. It gets one student's extension
+    /// and slip days at a time, to determine which of their submissions counts, and whether its score is final.
     book: Gradebook,
     /// Each student's score in the grading run's `students.csv`. `grade term` adds a note if its own result differs.
     /// The map is empty unless the grading run presented its scores as final (`Graded::stands_alone`).
@@ -57,10 +57,9 @@ impl<'a> Scorer<'a> {
         let own_scores = standings.iter().filter_map(|one| Some((one.student, one.score?)));
         let clock = assignment.clock().continuing(&grading.book.deadlines.clock);
         let book = Gradebook {
-            tests: grading.book.tests.clone(),
             counts,
             deadlines: Deadlines { clock, ..grading.book.deadlines.clone() },
-            ..Gradebook::default()
+            ..grading.book.clone()
         };
         Scorer {
             n,
@@ -99,7 +98,7 @@ impl<'a> Scorer<'a> {
         );
         let doubt = self.unused(student).find(|kind| Kind::DOUBTS.contains(kind));
         if let (Some(kind), None) = (doubt, by_hand) {
-            return Ok(Outcome::unknown(Entry::noted(Note::InDoubt(kind)), available));
+            return Ok(Outcome::unknown(Entry::noted(OfRun::Unused(kind).into()), available));
         }
         let member = student.members.get(&self.n);
         let rows = member.map_or(&[][..], |member| &self.grading.members[member].rows);
@@ -114,11 +113,8 @@ impl<'a> Scorer<'a> {
                 let extension = student.exception.extra_days.get(name);
                 let extension = extension.or(self.grading.book.roster.get(&row.student));
                 let extra_days = extension.copied().unwrap_or(0);
-                let open = |row| match self.lateness(row, extra_days) {
-                    Lateness::Days(_) | Lateness::Extended(_) => None,
-                    Lateness::Unknown | Lateness::NeedsTime => Some(Note::TimeUnknown),
-                    Lateness::Disputed => Some(Note::Disputed),
-                };
+                // Without the late days, the slip days are unknown too.
+                let open = |row| self.lateness(row, extra_days).doubt().map(Note::from);
                 if let Some(note) = rows.iter().find_map(open) {
                     let raw_score = by_hand.or(common(rows.iter().map(|row| self.book.score(row))));
                     Outcome::unknown(Entry { raw_score, ..Entry::noted(note) }, available)
@@ -133,15 +129,8 @@ impl<'a> Scorer<'a> {
     }
 
     fn lateness(&self, row: &Row, extra_days: u64) -> Lateness {
-        let due = self.assignment.due;
-        let is_on_time = self.book.deadlines.claim(&row.submission).mark == Some(Mark::NotLate);
-        match due
-            .map(|due| self.book.deadlines.lateness(&row.submission, row.time, due, extra_days))
-        {
-            None => Lateness::Days(0),
-            Some(Lateness::Unknown) if is_on_time => Lateness::Days(0),
-            Some(lateness) => lateness,
-        }
+        let Some(due) = self.assignment.due else { return Lateness::Days(0) };
+        self.book.deadlines.lateness(&row.submission, row.time, due, extra_days)
     }
 
     /// Returns the outcome for a student with at least one submission.
@@ -162,7 +151,7 @@ impl<'a> Scorer<'a> {
         let spends = |row: &Row| days(row).saturating_sub(rules.free_days).min(available);
 
         let mut entry = Entry::default();
-        let mut accepted = rows.to_vec();
+        let mut accepted: Vec<&Row> = rows.iter().collect();
         accepted.retain(|row| rules.max_days_late.is_none_or(|most| days(row) <= most));
         if accepted.len() < rows.len() {
             entry.notes.insert(Note::NotAccepted);
@@ -172,16 +161,19 @@ impl<'a> Scorer<'a> {
             return Outcome::spending_nothing(entry);
         }
 
-        self.book.roster = [(rows[0].student.clone(), extra_days)].into();
-        (self.book.rows, self.book.late) = (accepted, late.clone());
-        let (book, standing) = (&self.book, self.book.standings().remove(0));
-        let may_count: Vec<&Row> = match (by_hand, standing.score, book.counts) {
-            (None, Some(_), _) => standing.row.into_iter().collect(),
-            (None, None, Counts::Best) => book.rows.iter().collect(),
-            _ => book.rows.last().into_iter().collect(),
+        let student = &rows[0].student;
+        self.book.roster.insert(student.clone(), extra_days);
+        self.book.late.clone_from(&late);
+        let book = &self.book;
+        let withheld =
+            if by_hand.is_some() { Vec::new() } else { book.withheld(student, &accepted) };
+        let may_count: Vec<&Row> = match (by_hand, book.counts) {
+            (None, _) if withheld.is_empty() => Vec::from_iter(book.counted(&accepted)),
+            (None, Counts::Best) => accepted,
+            _ => Vec::from_iter(accepted.pop()),
         };
         entry.days_late = common(may_count.iter().map(|row| Some(days(row))));
-        if by_hand.is_some() || standing.score.is_some() {
+        if withheld.is_empty() {
             let row = may_count[0];
             entry.submission = Some(row.submission.clone());
             if matches!(lateness[&*row.submission], Lateness::Extended(_)) {
@@ -192,11 +184,12 @@ impl<'a> Scorer<'a> {
             }
             entry.raw_score = by_hand.or(book.score(row));
             entry.score = entry.raw_score.map(|score| score * share(row));
-        } else if book.rows.iter().all(|row| book.score(row).is_some()) {
-            entry.notes.insert(Note::OrderUnknown);
-        } else {
-            entry.notes.insert(Note::NoScore);
         }
+        // The waiting file may have been handed in on any day.
+        if withheld.contains(&OfRun::UnmatchedFile) {
+            return Outcome::unknown(Entry::noted(OfRun::UnmatchedFile.into()), available);
+        }
+        entry.notes.extend(withheld.into_iter().map(Note::from));
         Outcome { entry, spent: may_count.into_iter().map(spends).collect() }
     }
 
@@ -230,7 +223,8 @@ impl<'a> Scorer<'a> {
         if entry.submission.as_ref().is_some_and(|name| guesses.inferred.contains_key(name)) {
             entry.notes.insert(Note::Inferred);
         }
-        if guesses.unmatched.contains_key(member) {
+        let is_noted = entry.notes.contains(&OfRun::UnmatchedFile.into());
+        if guesses.unmatched.contains_key(member) && !is_noted {
             entry.notes.insert(Note::UnmatchedFile);
         }
         if self.is_excused(student) {

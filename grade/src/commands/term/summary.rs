@@ -4,21 +4,16 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
+use super::Term;
 use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
-use super::{TABLE, Term};
 use crate::class::grade::rounded;
-use crate::files::text::counted;
+use crate::policy::course::Assignment;
 use crate::policy::time::Time;
 
 /// The maximum number of students that the summary names in one list. The rest can be found in `term.csv`.
 const NAMED: usize = 3;
-
-const HOW_TO_REVIEW: &str =
-    "  Before you upload, read the scan's findings in the grading run's index.html. To accept them,
-  repeat `grade run` with --reviewed SUBMISSION. Otherwise set `score` in --exceptions.
-";
 
 impl Term {
     pub(super) fn summary(&self) -> Result<String, fmt::Error> {
@@ -26,31 +21,6 @@ impl Term {
         self.assignments(&mut text)?;
         self.totals(&mut text)?;
         self.attention(&mut text)?;
-        Ok(text)
-    }
-
-    /// Returns a warning about scores with unreviewed scan findings, or an empty string if there are none.
-    pub(super) fn unreviewed(&self) -> Result<String, fmt::Error> {
-        let mut text = String::new();
-        for (n, assignment) in self.course.assignments.iter().enumerate() {
-            let entries = self.accounts.iter().map(|account| &account.entries[n]);
-            let entries = entries
-                .filter(|entry| entry.score.is_some() && entry.notes.contains(&Note::Findings));
-            let names: Vec<&str> =
-                entries.filter_map(|entry| entry.submission.as_deref()).collect();
-            if names.is_empty() {
-                continue;
-            }
-            let place = match self.gradings[n].as_ref().and_then(|graded| graded.sheet.as_ref()) {
-                Some(sheet) => format!("{}-{}", assignment.name, sheet.file),
-                None => format!("{} in {TABLE}", assignment.name),
-            };
-            let scores = counted(names.len() as u64, "unreviewed score");
-            writeln!(text, "warning: {place} has {scores}: {}", first_names(&names))?;
-        }
-        if !text.is_empty() {
-            text.push_str(HOW_TO_REVIEW);
-        }
         Ok(text)
     }
 
@@ -109,25 +79,17 @@ impl Term {
                 writeln!(text, "  {remedy}")?;
             }
         }
-        for (assignment, grading) in self.course.assignments.iter().zip(&self.gradings) {
-            let Some(grading) = grading else { continue };
-            for warning in
-                other_maximum(grading).into_iter().chain(other_deadline(grading, assignment.due))
-            {
-                writeln!(text, "{}: {warning}", assignment.name)?;
+        for (n, Assignment { name, due, .. }) in self.course.assignments.iter().enumerate() {
+            let Some(grading) = &self.gradings[n] else { continue };
+            for warning in grading.misfit().into_iter().chain(other_deadline(grading, *due)) {
+                writeln!(text, "{name}: {warning}")?;
+            }
+            for (title, students) in self.export(n).iter().flat_map(|it| it.2.remarks()) {
+                writeln!(text, "{name}: {title} ({}): {}", students.len(), students.join("; "))?;
             }
         }
         Ok(())
     }
-}
-
-/// Returns a warning if the platform has a different maximum score for the assignment than the grading run does.
-fn other_maximum(grading: &Graded) -> Option<String> {
-    let (sheet, most) = (grading.sheet.as_ref()?, rounded(grading.book.max_score()));
-    let maximum = sheet.other_maximum(most)?;
-    Some(format!(
-        "the platform's maximum is {maximum} points, not {most}; rerun `grade run` with --scale"
-    ))
 }
 
 /// Returns a note if the students' reports counted late days from another deadline than `due`.

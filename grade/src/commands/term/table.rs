@@ -5,7 +5,10 @@ use anyhow::Result;
 use super::Term;
 use super::account::Account;
 use super::entry::Entry;
+use super::gradings::Graded;
+use crate::class::sheet::{Export, Sheet, Total};
 use crate::class::spreadsheet::{self, harmless, number};
+use crate::policy::course::Assignment;
 
 const COLUMNS: [&str; 7] =
     ["student", "id", "total", "max_total", "percent", "slip_days_used", "slip_days_left"];
@@ -55,21 +58,29 @@ impl Term {
         notes.join("; ")
     }
 
-    /// Returns the score exports, as pairs of file name and contents. There is one export for each assignment whose
+    /// Returns the template and the scores of the `n`-th assignment's export file, unless there is to be none.
+    pub(super) fn export(&self, n: usize) -> Option<(&Sheet, Total, Export<'_>)> {
+        let Graded { sheet, book, .. } = self.gradings[n].as_ref()?;
+        let sheet = sheet.as_ref().filter(|sheet| sheet.misfit(book.total()).is_none())?;
+        let entries = self.accounts.iter().map(|account| &account.entries[n]);
+        let scores = entries.filter_map(|entry| entry.member.as_deref().zip(entry.score));
+        Some((sheet, book.total(), sheet.export(book.total(), scores)))
+    }
+
+    /// Returns the score exports, as file name, template and contents. There is one export for each assignment whose
     /// submissions came from a learning platform.
-    pub(super) fn sheets(&self) -> Result<Vec<(String, String)>> {
+    pub(super) fn sheets(&self) -> Result<Vec<(String, &Sheet, String)>> {
         let mut files = Vec::new();
-        for (n, grading) in self.gradings.iter().enumerate() {
-            let Some(grading) = grading else { continue };
-            let Some(sheet) = &grading.sheet else { continue };
-            let entries = self.accounts.iter().map(|account| &account.entries[n]);
-            let scores: Vec<(&str, f64)> =
-                entries.filter_map(|entry| entry.member.as_deref().zip(entry.score)).collect();
-            let name = format!("{}-{}", self.course.assignments[n].name, sheet.file);
-            files.push((name, sheet.text(grading.book.max_score(), &scores)?));
+        for (n, assignment) in self.course.assignments.iter().enumerate() {
+            let Some((sheet, total, export)) = self.export(n) else { continue };
+            files.push((file_name(assignment, sheet), sheet, sheet.text(total, &export)?));
         }
         Ok(files)
     }
+}
+
+pub(super) fn file_name(assignment: &Assignment, sheet: &Sheet) -> String {
+    format!("{}-{}", assignment.name, sheet.file)
 }
 
 impl Account {

@@ -150,8 +150,9 @@ fn a_platforms_mark_replaces_a_missing_time_only_for_work_that_is_not_late() {
     let course = Course::parse(COURSE, &Labs::default()).unwrap();
     let mut graded = grading("ada 50@?, bob 50@?, cyd 50@?", course.assignments[0].due).unwrap();
     let marks = [("ada@0", Mark::NotLate), ("bob@0", Mark::Late { least: 0, most: None })];
-    graded.book.deadlines.claims =
-        marks.map(|(name, mark)| (name.to_owned(), Claim { due: None, mark: Some(mark) })).into();
+    graded.book.deadlines.claims = marks
+        .map(|(name, mark)| (name.to_owned(), Claim { mark: Some(mark), ..Claim::default() }))
+        .into();
     let exceptions = Exceptions::parse("", &course).unwrap();
     let term = Term::new(course, vec![Some(graded), None, None], exceptions, Counts::Last).unwrap();
     assert!(rows(&term).iter().map(|row| &row["one_score"]).eq(["50", "", ""]));

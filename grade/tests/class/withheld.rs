@@ -1,0 +1,242 @@
+//! Follows a withheld score, or an export that does not fit, from its reason through its remedy to the final score.
+
+use std::fs;
+
+use labworkspace::files::workspace;
+use serde_json::{Value, json};
+
+use super::{Course, ended};
+use crate::common::{command, sources};
+
+const LATE: &str =
+    "seeds = 1\n[late]\ndue = '2026-11-25 23:59 America/New_York'\npercent_per_day = 10";
+const TERM: &str = "seeds = 1\n[assignments.lab]\nlabs = [3, 4]\n\
+    due = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
+
+const PASS: &str = r#""pass""#;
+const FAIL: &str = r#""safety""#;
+const STATIC: &str = r#"static N: std::sync::Mutex::<u64> = std::sync::Mutex::new(0); "pass""#;
+
+impl Course {
+    #[track_caller]
+    fn run_term(&self, options: &[&str], code: i32) -> String {
+        let mut term = command(&self.0, &["term", "out", "--root=toy", "--out=term"]);
+        term.args(options);
+        ended(term, code)
+    }
+
+    /// Writes a Canvas gradebook as the roster, with this maximum and these grades for Al and Bo.
+    fn export_from_canvas(&self, maximum: u32, [al, bo]: [&str; 2]) {
+        let rows = format!("Points Possible,,,{maximum}\nAl,11,al,{al}\nBo,12,bo,{bo}");
+        self.write("roster.csv", &format!("Student,ID,SIS Login ID,Lab (5)\n{rows}"));
+    }
+
+    /// Returns the rows of a Canvas import file that have a score.
+    fn scores_in(&self, file: &str) -> String {
+        self.read(file).lines().skip(2).collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[track_caller]
+fn expect(printed: &str, part: &str) {
+    assert!(printed.contains(part), "`{part}` is missing from:\n{printed}");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn an_ordinary_class_has_no_withheld_score() {
+    let course = Course::new("withheld-none", &format!("limits.cpu_seconds = 1\n{LATE}"), 0);
+    course.hand_in("flagged", r#"let _ = std::env::var("VERBOSE"); "pass""#);
+    course.hand_in("late", PASS);
+    course.hand_in("looping", r#"while test.contains("4A") {} "pass""#);
+    let times = "flagged,2026-11-25T12:00Z\nlate,2026-11-27T12:00Z\nlooping,2026-11-25T12:00Z";
+    course.write("times.csv", &format!("submission,time\n{times}"));
+    assert!(!course.run("--out=out --times=times.csv", 1).contains("withheld"));
+    for score in ["\nflagged,35,", "\nlate,28,", "\nlooping,25,"] {
+        course.expect_in("out/students.csv", score);
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_commit_after_the_exported_time_withholds_the_score() {
+    let course = Course::new("withheld-commit", LATE, 0);
+    let files = sources(&course.0.join("toy"), &["raft", "kvraft"]);
+    workspace::write(&files, &course.0.join("class/al")).unwrap();
+    let commit = |file: &str, day: u32| {
+        let script = format!(
+            "cd class/al; git init -q; echo >> {file}; git add -A
+            GIT_COMMITTER_DATE=2026-11-{day}T12:00:00Z git -c user.name=Al \
+            -c user.email=al@example.org -c commit.gpgSign=false commit -qm work"
+        );
+        ended(course.shell(&script), 0);
+    };
+    let run = |code| course.run("--out=out --tests=3A --times=times.csv", code);
+
+    commit("raft/src/lib.rs", 25);
+    commit("README.md", 27);
+    expect(&course.run("--out=out --tests=3A", 1), "(time unknown). Add the submission time");
+    course.write("times.csv", "submission,time\nal,2026-11-25T11:00Z");
+    run(0);
+    course.expect_in("out/students.csv", "\nal,5,");
+
+    commit("raft/src/lib.rs", 27);
+    expect(&run(1), "later than the submission time). Check out the commit");
+    course.expect_in("out/students.csv", "\nal,,");
+    course.write("times.csv", "submission,time\nal,2026-11-27T12:00Z");
+    run(0);
+    course.expect_in("out/students.csv", "\nal,4,");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
+    let course = Course::new("withheld-term", TERM, 0);
+    course.hand_in("al_11_901_lab", STATIC);
+    course.hand_in("bo_12_902_lab/submission", PASS);
+    course.write("class/bo_12_902_lab/raft/src/lib.rs", "pub const WORKS: bool = false;");
+    course.write("times.csv", "student,time\nAl,2026-11-25T12:00Z\nBo,2026-11-25T12:00Z");
+    course.export_from_canvas(100, ["", ""]);
+    let run = "--out=out --assignment=lab --roster=roster.csv --times=times.csv";
+
+    let printed = course.run(run, 1);
+    expect(&printed, "unreviewed rejection). Read the flagged code");
+    expect(&printed, "may be the finished one). Repack");
+    expect(&course.run_term(&[], 1), "has 100 points, not 35; pass --scale or --raw");
+    assert!(!course.0.join("term/lab-canvas.csv").exists());
+    expect(&course.run_term(&["--scale"], 1), "--reviewed NAME or --confirm NAME");
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "");
+
+    fs::remove_dir_all(course.0.join("class/bo_12_902_lab/raft")).unwrap();
+    course.run(&format!("{run} --confirm=al_11"), 0);
+    course.run(run, 0);
+    course.run_term(&["--scale"], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,0 Bo,12,,100");
+
+    // Al appeals successfully, and the term switches to raw points.
+    course.export_from_canvas(100, ["30", "100"]);
+    course.run(run, 0);
+    expect(&course.run_term(&["--raw"], 0), "clear its cell in the roster (1): Al\n");
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
+
+    // These scores would have no late penalty.
+    course.run("--out=flags --tests=3A --roster=roster.csv --raw", 1);
+    assert!(!course.0.join("flags/canvas.csv").exists());
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn an_export_fits_the_platform_and_replaces_only_its_own_grades() {
+    let course = Course::new("withheld-export", "seeds = 1", 0);
+    course.hand_in("al_11_901_lab", FAIL);
+    course.hand_in("bo_12_902_lab", FAIL);
+    course.export_from_canvas(100, ["", ""]);
+    let run = "--tests=3A --roster=roster.csv --assignment=Lab";
+    expect(&course.run(&format!("{run} --out=out"), 1), "not 5; pass --scale or --raw");
+    assert!(!course.0.join("out/canvas.csv").exists());
+    course.run(&format!("{run} --out=out --scale"), 0);
+    assert_eq!(course.scores_in("out/canvas.csv"), "Al,11,,0 Bo,12,,0");
+
+    // An earlier release kept no record of its exports.
+    fs::remove_file(course.0.join("out/canvas.exported.json")).unwrap();
+    course.export_from_canvas(100, ["30.00", "0.00"]);
+    course.hand_in("bo_12_902_lab", PASS);
+    for _ in 0..2 {
+        expect(&course.run(&format!("{run} --out=out --scale"), 0), "in the roster (1): Al\n");
+        assert_eq!(course.scores_in("out/canvas.csv"), "Bo,12,,100");
+    }
+    ended(command(&course.0, &["merge", "out", "--out=merged"]), 0);
+    assert_eq!(course.scores_in("merged/canvas.csv"), "Bo,12,,100");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_namesakes_file_does_not_replace_a_certain_one() {
+    let course = Course::new("withheld-namesake", "seeds = 1", 0);
+    course.hand_in("2026001_Ines_Varga", PASS);
+    course.hand_in("Varga_lab3", FAIL);
+    course.write("roster.csv", "sid,name\n2026001,Ines Varga");
+    let times = "2026001_Ines_Varga,2026-11-25T10:00Z\nVarga_lab3,2026-11-25T11:00Z";
+    course.write("times.csv", &format!("submission,time\n{times}"));
+    let run = |code| course.run("--out=out --tests=3A --roster=roster.csv --times=times.csv", code);
+    expect(&run(1), "matches.csv has 1 file to decide");
+    course.expect_in("out/students.csv", "\nInes Varga,,");
+
+    let table = course.read("out/matches.csv");
+    for (decision, score) in [("nobody", 5), ("yes", 0)] {
+        course.write("out/matches.csv", &table.replace(",\r", &format!(",{decision}\r")));
+        run(0);
+        course.expect_in("out/students.csv", &format!("\nInes Varga,{score},"));
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn fresh_shards_do_not_regroup_a_merged_class() {
+    let course = Course::new("withheld-regrouped", "seeds = 1", 0);
+    course.hand_in("team1", PASS);
+    let merge = |groups: [&str; 2], code| {
+        let [bo, cy] = groups;
+        course.write("roster.csv", &format!("student,group\nAl,team1\nBo,{bo}\nCy,{cy}"));
+        let _ = fs::remove_dir_all(course.0.join("shard"));
+        course.run("--out=shard --tests=3A --roster=roster.csv", 0);
+        ended(command(&course.0, &["merge", "shard", "--out=out"]), code)
+    };
+    merge(["team1", "team2"], 0);
+    for groups in [["team2", "team2"], ["team1", "team1"]] {
+        expect(&merge(groups, 2), "run `grade run` with `--out out` and no shard");
+        course.expect_in("out/students.csv", "\nBo,5,");
+    }
+    merge(["team1", "team3"], 0);
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn gradescope_applies_the_late_policy_from_each_students_deadline() {
+    let course = Course::new("withheld-gradescope", LATE, 0);
+    course.hand_in("al", PASS);
+    let results = |own_day: u32, code| -> Value {
+        let dates = |day| json!({ "due_date": format!("2026-11-{day}T23:59:00.0-05:00") });
+        let metadata = json!({
+            "created_at": "2026-11-28T20:00:00.0-05:00",
+            "assignment": dates(25),
+            "users": [{ "assignment": dates(own_day) }],
+        });
+        course.write("metadata.json", &metadata.to_string());
+        course.run("--out=out --metadata=metadata.json --gradescope=results.json", code);
+        course.read("results.json").parse().unwrap()
+    };
+    assert_eq!(results(25, 0)["score"], 24.5);
+    expect(results(27, 0)["output"].as_str().unwrap(), "1 day late. That costs 3.5");
+    assert!(results(28, 0)["score"].is_null());
+    assert_eq!(results(20, 1)["extra_data"]["discard"], true);
+
+    course.write("toy/grade.toml", TERM);
+    assert!(results(25, 0)["score"].is_null());
+}
+
+/// A stopped process stands for one that gets no CPU. Sleeping beyond the limit is the solution's own doing.
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "make e2e"]
+fn waiting_for_a_cpu_costs_no_points() {
+    use std::process::Command;
+    use std::sync::atomic::AtomicBool;
+    use std::time::Duration;
+
+    use labstudent::testing::process::{End, Limits};
+    use labsupervisor::event::Job;
+    use labsupervisor::process::Worker;
+
+    let end = |script: &str| {
+        let limits =
+            Limits { wall: Duration::from_secs(1), print: 1 << 10, stop: &AtomicBool::new(false) };
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script]);
+        let job = Job::new(Vec::new(), None).unwrap();
+        Worker::start(shell, &[], &job, &limits).unwrap().receive::<Value>().unwrap_err()
+    };
+    assert!(matches!(end("(sleep 3; kill -CONT $$) & kill -STOP $$"), End::Ended(_)));
+    assert_eq!(end("sleep 30"), End::OutOfTime);
+    assert_eq!(end("kill -STOP $$"), End::Starved);
+}
