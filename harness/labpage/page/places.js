@@ -23,6 +23,8 @@ function locate(moment) {
   // Faults and summaries are recorded only as text.
   const named = peer === undefined ? firstServerIn(recording, moment.text) : undefined;
   if (kind === "step" && !track && named?.isSubject) peer = named.server;
+  // The subject of a panic lacks its server if that is in a group.
+  if (kind === "verdict" && moment.text.startsWith("a server panicked")) peer ??= named?.server;
   const { from, to } = recording.run.calls[call] ?? {};
   const server = [peer, to, from, named?.server].find((candidate) => candidate < recording.servers);
   return { peer, server, call, track };

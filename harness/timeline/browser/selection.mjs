@@ -289,6 +289,15 @@ export const shards = {
     assert.ok(visited.some((status) => status.includes(": get(") && status.endsWith(`at ${time}`)), visited.join("\n"));
     await press(tab, "Escape");
   },
+  async "the panic of a group's server is marked on its lane"(tab) {
+    const [marked, panicked] = await tab.evaluate(() => {
+      const { recording, lanes, server } = app;
+      const text = `a server panicked: task #1 'call' (${recording.name(server)}, spawned at raft.rs:1), at 0.000 s: overflow`;
+      const verdict = recording.moments.find((moment) => moment.kind === "verdict");
+      return [rowOfMoment(lanes, new verdict.constructor(recording, 0, "verdict", { text })).name, lanes.rowOf[server].name];
+    });
+    assert.equal(marked, panicked);
+  },
   async "a shows the rows that were folded"(tab) {
     const rows = () => tab.evaluate(() => app.lanes.rows.filter((row) => row.name.startsWith("shard ")).length);
     assert.equal(await rows(), 1);
