@@ -110,7 +110,7 @@ function drawFields(app) {
     // Fields that never change come last.
     const own = fields.filter((field) => field.node === node).sort((a, b) => Number(isConstant(a)) - Number(isConstant(b)));
     const rows = own.flatMap((field) => fieldRows(app, server, field));
-    const heading = make("caption", "", `${node}: ${rows.length ? "each value, and since when it is unchanged" : "no fields here"}`);
+    const heading = make("caption", "", `${node}: ${rows.length ? "each value, and its last observed change" : "no fields here"}`);
     return make("table", "facts fields mono", heading, ...rows);
   });
   panel.replaceChildren(...sections);
