@@ -70,6 +70,8 @@ impl Server {
     pub(super) fn sample(&mut self, now: Micros) -> Result<usize, Broken> {
         let texts = [self.read(Layer::Raft)?, self.read(Layer::Service)?];
         let mut cost = SAMPLE_COST + texts[0].len() + texts[1].len();
+        // Only now, since the indentation of `{:#?}` also takes time to print.
+        let texts = texts.map(split::on_one_line);
         if texts != self.texts {
             self.term = sim::observe(|| self.source.term()).flatten();
             let service = split::without_raft(&texts[1], &texts[0]);
@@ -89,7 +91,7 @@ impl Server {
         match sim::observe(|| {
             catch_unwind(AssertUnwindSafe(|| self.source.describe(layer, &mut text)))
         }) {
-            Some(Ok(())) => Ok(split::on_one_line(text.0)),
+            Some(Ok(())) => Ok(text.0),
             Some(Err(why)) if why.downcast_ref() == Some(&ObserveError::Unavailable) => {
                 Ok(LOCKED.to_owned())
             }
