@@ -75,7 +75,6 @@ pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
     let own: Vec<_> = fields.iter().filter(is_shown).collect();
     // If a change may have come before or after the blamed step, go back to when the values are known.
     let changes = own.iter().flat_map(|field| &field.changes);
-    let has_gaps = changes.clone().any(|change| change.after < blamed.at && !change.is_exact());
     let later = changes.filter(|change| change.at > blamed.at && change.value.is_some());
     let known = later.map(|change| change.after).fold(blamed.at, Micros::min);
 
@@ -93,8 +92,8 @@ pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
     held.iter().find(|held| !held.is_constant)?;
 
     // Between two samples, a field can change and change back.
-    let claim = if has_gaps { "not seen to change" } else { "unchanged" };
-    let heading = format!("of {} at {}, each {claim} since:", blamed.node, seconds(at));
+    let heading =
+        format!("of {} at {}, each unchanged in every sample since:", blamed.node, seconds(at));
     let mut shown = Vec::new();
     for candidate in by_importance(&held).into_iter().take(MOST_FIELDS) {
         shown.push(candidate);
@@ -221,7 +220,7 @@ mod tests {
             field("match_index[1]", &[(300, 300, "7")]),
             field("match_index[2]", &[(300, 300, "7"), (400, 400, "")]),
         ];
-        let expected = "of S0 at 1.000 s, each not seen to change since:\n  0.300 s T3  match_index[1]=7\n  0.480-0.520 s T5  votes=3";
+        let expected = "of S0 at 1.000 s, each unchanged in every sample since:\n  0.300 s T3  match_index[1]=7\n  0.480-0.520 s T5  votes=3";
         assert_eq!(at_one_second(&fields).unwrap(), expected);
         assert_eq!(at_one_second(&[field("limit", &[(0, 0, "5")])]), None);
     }
@@ -247,7 +246,7 @@ mod tests {
         ]);
         assert_eq!(
             text.unwrap(),
-            "of S0 at 1.000 s, each unchanged since:\n  1.000 s T10  next[0]=4"
+            "of S0 at 1.000 s, each unchanged in every sample since:\n  1.000 s T10  next[0]=4"
         );
     }
 
@@ -255,7 +254,7 @@ mod tests {
     fn the_progress_of_peers_is_shown_even_without_a_term() {
         let fields =
             ["peers[1].matched", "peers[2]", "log[1].term"].map(|name| field(name, &[(0, 0, "4")]));
-        let expected = "of S0 at 1.000 s, each unchanged since:\n  0.000 s  peers[1].matched=4";
+        let expected = "of S0 at 1.000 s, each unchanged in every sample since:\n  0.000 s  peers[1].matched=4";
         assert_eq!(at_one_second(&fields).unwrap(), expected);
     }
 
