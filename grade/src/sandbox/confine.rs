@@ -97,9 +97,9 @@ fn expand(expansion: Expansion, rustc: &Path, arguments: &[&OsString]) -> Result
     let Expansion { mut sandbox, workspace, submitted } = expansion;
     let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
     // The workspace may contain the reference solution of a crate that the submission builds on.
-    let sources =
-        if submitted.contains(&package) { workspace.join(package) } else { workspace.clone() };
-    let visible = [sources, workspace.join("target")];
+    let sources = if submitted.contains(&package) { &submitted[..] } else { &[".".to_owned()] };
+    let mut visible: Vec<_> = sources.iter().map(|folder| workspace.join(folder)).collect();
+    visible.push(workspace.join("target"));
     sandbox.read.extend(visible.clone());
 
     let mut confined = sandbox.command_with(&["--inside"], rustc)?;

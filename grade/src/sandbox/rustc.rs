@@ -3,7 +3,7 @@
 //! Cargo and the linker need files that a submission must not see, such as cargo's home and `/proc`. Cargo therefore
 //! calls a wrapper, which runs rustc twice for each crate of the workspace:
 //!
-//! 1. With access only to the toolchain, the crate's sources and the compiled crates, to expand macros and load modules.
+//! 1. With access only to the toolchain, the submitted crates and the compiled ones, to expand macros and load modules.
 //!    No later stage opens files named in the source code, and none of a submission's code runs during a build.
 //! 2. If that succeeds, with cargo's own access, to compile the crate.
 

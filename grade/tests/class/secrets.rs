@@ -165,6 +165,20 @@ fn grading_does_not_start_if_nothing_hides_the_secret() {
 }
 
 #[test]
+fn a_crate_can_share_a_module_with_another_submitted_crate() {
+    let course = Course::new("class-shared-module", "seeds = 1\nscan.outside = 'allow'", 0);
+    let mut files = sources(&course.0.join("toy"), &["raft", "kvraft"]);
+    files.insert("raft/src/shared.rs".to_owned(), "pub fn help() {}".into());
+    for (name, place) in [("raft", ""), ("kvraft", r#"#[path = "../../raft/src/shared.rs"]"#)] {
+        let module = format!("{place} pub mod shared;");
+        files.get_mut(&format!("{name}/src/lib.rs")).unwrap().extend(module.bytes());
+    }
+    workspace::write(&files, &course.0.join("class/ada")).unwrap();
+    course.run("--out=out", 0);
+    assert!(course.read("out/grades.csv").contains("ada,35,35,"));
+}
+
+#[test]
 fn a_rerun_keeps_its_seeds_or_stops() {
     let course = Course::new("class-lost-secret", "seeds = 1", 1);
     let run = ["run", "class/correct0", "--root=toy", "--build=build", "--out=out"];
