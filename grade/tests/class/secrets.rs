@@ -179,6 +179,22 @@ fn a_crate_can_share_a_module_with_another_submitted_crate() {
 }
 
 #[test]
+fn a_reused_build_folder_reveals_no_earlier_solution_or_test() {
+    let course = Course::new("class-reused-build", "seeds = 1\nscan.outside = 'allow'", 0);
+    let compiled = course.0.join("build/target/debug/deps");
+    fs::create_dir_all(&compiled).unwrap();
+    let quotes = ["libkvraft-0123.rlib", "lab-0123", "raftd-0123"].map(|name| {
+        fs::write(compiled.join(name), "classified").unwrap();
+        format!(r#"compile_error!(include_str!("../../target/debug/deps/{name}"));"#)
+    });
+    course.hand_in("eve", &quotes.concat());
+    course.run("--out=out --tests=3A", 0);
+    let report = course.read("out/eve/feedback/report.txt");
+    assert_eq!(report.matches("couldn't read").count(), quotes.len(), "{report}");
+    assert!(!report.contains("classified"), "{report}");
+}
+
+#[test]
 fn a_rerun_keeps_its_seeds_or_stops() {
     let course = Course::new("class-lost-secret", "seeds = 1", 1);
     let run = ["run", "class/correct0", "--root=toy", "--build=build", "--out=out"];

@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use walkdir::{DirEntry, WalkDir};
 
 use super::LOCK;
 use crate::files::{Files, scratch, workspace};
 use crate::grading::binary;
+use crate::labs::{Labs, crates_of};
 
 /// The folder for temporary copies of the workspace and of test binaries.
 pub(super) const WORK: &str = "target/work";
@@ -69,6 +71,20 @@ pub(super) fn write(sources: &Files, root: &Path) -> Result<()> {
     fs::write(&draft, String::from_iter(written))?;
     fs::rename(draft, root.join(WRITTEN))?;
     workspace::write(sources, root)
+}
+
+/// Returns the compiled files that contain a lab's solution or its tests, including those that earlier runs have left.
+pub(super) fn solutions(root: &Path, labs: &Labs) -> Vec<PathBuf> {
+    let libraries = crates_of(labs.all()).into_iter().map(|name| format!("lib{name}"));
+    let programs = labs.all().iter().map(|lab| lab.binary.clone()).chain(["raftd".to_owned()]);
+    // Cargo names each file `NAME-HASH`.
+    let starts: Vec<_> = libraries.chain(programs).map(|it| it.replace('-', "_") + "-").collect();
+    let is_solution = |file: &DirEntry| {
+        let name = file.file_name().to_string_lossy();
+        file.file_type().is_file() && starts.iter().any(|start| name.starts_with(start))
+    };
+    let all = WalkDir::new(root.join("target")).into_iter().flatten();
+    all.filter(is_solution).map(DirEntry::into_path).collect()
 }
 
 fn line((path, contents): (&String, &Vec<u8>)) -> String {
