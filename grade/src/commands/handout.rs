@@ -123,8 +123,7 @@ fn check(tree: &Files, folder: &Path, root: &Path) -> Result<()> {
 
 /// Returns all labs in the staff's workspace. The labs that `grade.toml` names are marked as selected.
 pub fn labs(staff: &Files) -> Result<Labs> {
-    let policy = staff.get("grade.toml").map(|policy| String::from_utf8_lossy(policy));
-    Labs::of(staff)?.with(&Choice::parse(&policy.unwrap_or_default()).context("grade.toml")?)
+    Labs::of(staff)?.with(&Choice::parse(&course::policy(staff)?).context("grade.toml")?)
 }
 
 /// Generates the workspace that `reader` receives, checks it for leaked secrets, writes it to `folder`, and returns its

@@ -16,10 +16,14 @@ use crate::policy::late::Clock;
 use crate::policy::time::Time;
 use crate::print::print;
 
+/// Returns the text of the staff's `grade.toml`, which is empty if there is none.
+pub(super) fn policy(staff: &Files) -> Result<String> {
+    text::decode(staff.get("grade.toml").map_or(&[], Vec::as_slice)).context("grade.toml")
+}
+
 /// Reads the assignments from the staff's `grade.toml`.
 pub(super) fn read(staff: &Files) -> Result<Course> {
-    let Some(policy) = staff.get("grade.toml") else { return Ok(Course::default()) };
-    let policy = text::decode(policy).context("grade.toml")?;
+    let policy = policy(staff)?;
     // Validate all of `grade.toml`, not just the assignments. Otherwise, a misspelled or misplaced `supplied` key would
     // go unnoticed until the first grading run.
     Policy::parse(&policy).context("grade.toml")?;
@@ -29,8 +33,10 @@ pub(super) fn read(staff: &Files) -> Result<Course> {
 /// Returns the rubric for a handout of these labs. It still includes any entries for hidden tests, which `lablearn`
 /// removes later.
 pub(super) fn rubric(staff: &Files, labs: &Labs) -> Result<Rubric> {
-    let Some(policy) = staff.get("grade.toml") else { return Ok(Rubric::default()) };
-    let policy = text::decode(policy).context("grade.toml")?;
+    if !staff.contains_key("grade.toml") {
+        return Ok(Rubric::default());
+    }
+    let policy = policy(staff)?;
     let mut rubric = Policy::parse(&policy).context("grade.toml")?.rubric();
     // The `labs` setting in `grade.toml` lists the labs that the course grades. Without that setting, mark no lab as
     // ungraded.
@@ -96,27 +102,29 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
     }
 }
 
-/// Fails if the handout would supply the solution to a lab that students can still hand in.
+/// Fails if the handout would supply the solution to a lab of the course that is not known to be over.
 ///
-/// A lab is open until its last late day. If late work is accepted indefinitely, only the days without a penalty count.
+/// A lab is over after its last late day. If late work is accepted indefinitely, only the days without a penalty count.
 pub(super) fn check_supplied(staff: &Files, labs: &Labs) -> Result<()> {
-    let Some(policy) = staff.get("grade.toml") else { return Ok(()) };
-    let policy = text::decode(policy).context("grade.toml")?;
-    let (course, now) = (read(staff)?, Time(SystemTime::now()));
+    let (policy, course, now) = (policy(staff)?, read(staff)?, Time(SystemTime::now()));
     let (late, clock) = (Policy::parse(&policy)?.late, Clock::parse(&policy)?);
-    let is_open = |one: &Assignment| {
+    let has_closed = |one: &Assignment| {
         let slip_days = course.slip_days.min(one.rules.max_slip_days.unwrap_or(u64::MAX));
         let days = one.rules.max_days_late.unwrap_or(one.rules.free_days.saturating_add(slip_days));
-        one.due.is_some_and(|due| one.clock().days(due, now) <= days)
+        one.due.is_some_and(|due| one.clock().days(due, now) > days)
     };
-    let is_graded_now = late.is_some_and(|late| clock.days(late.due, now) <= late.free_days);
+    let all_are_over = late.is_some_and(|late| clock.days(late.due, now) > late.free_days);
     for name in labs.supplied() {
         let lab = labs.writing(name)[0];
-        let mut of_lab = course.assignments.iter().filter(|one| one.labs.contains(&lab.name));
+        let mut of_lab = Vec::from_iter(&course.assignments);
+        of_lab.retain(|one| one.labs.contains(&lab.name));
+        let is_over =
+            if of_lab.is_empty() { all_are_over } else { of_lab.into_iter().all(has_closed) };
         ensure!(
-            !(of_lab.any(is_open) || is_graded_now && super::labs(staff)?.is_chosen(lab)),
-            "supplying {name} would publish the solution to Lab {}, whose deadline or late days \
-             have not passed: until then, move {name} from `supplied` to `reference` in grade.toml",
+            is_over || !super::labs(staff)?.is_chosen(lab),
+            "supplying {name} would publish the solution to Lab {}, which students may still hand \
+             in: until its deadline and late days have passed, move {name} from `supplied` to \
+             `reference` in grade.toml. If they have, set its `due`, or remove it from `labs`",
             lab.name
         );
     }
