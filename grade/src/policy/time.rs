@@ -13,12 +13,13 @@ use serde::{Deserialize, Serialize};
 use crate::files::text;
 
 /// The date formats, by the values of `--date-order` that allow them. They apply after [`SPELLINGS`].
-const DATES: [(&[Order], &[&str]); 8] = [
+const DATES: [(&[Order], &[&str]); 9] = [
     (&ORDERS, &["%Y/%m/%d", "%Y.%m.%d", "%Y.%m.%d.", "%Y 年 %m 月 %d", "%y 年 %m 月 %d"]),
     (&ORDERS, &["%d %b %Y", "%d %B %Y", "%d %b %y", "%d %B %y", "%Y %b %d", "%Y %B %d"]),
     (&ORDERS, &["%b %d %Y", "%B %d %Y", "%b %d %y", "%B %d %y", "%b. %d %Y", "%d %b. %Y"]),
     (&ORDERS, &["%d. %b %Y", "%d. %B %Y", "%d. %b. %Y"]),
-    (&ORDERS, &["%d/%b/%Y", "%d/%B/%Y", "%d/%b/%y", "%b/%d/%Y", "%Y/%b/%d"]),
+    (&ORDERS, &["%d/%b/%Y", "%d/%B/%Y", "%d/%b/%y", "%d/%B/%y", "%d/%b./%Y", "%d/%b./%y"]),
+    (&ORDERS, &["%b/%d/%Y", "%B/%d/%Y", "%b/%d/%y", "%Y/%b/%d", "%Y/%B/%d"]),
     (&[Order::DayFirst], &["%d/%m/%Y", "%d/%m/%y", "%d.%m.%Y", "%d.%m.%y"]),
     (&[Order::MonthFirst], &["%m/%d/%Y", "%m/%d/%y"]),
     (&[Order::YearFirst], &["%y/%m/%d", "%y.%m.%d"]),
@@ -27,9 +28,11 @@ const DATES: [(&[Order], &[&str]); 8] = [
 const CLOCKS: [&str; 2] = ["%H:%M", "%H:%M:%S%.f"];
 
 /// Replacements that reduce the number of formats.
-const SPELLINGS: [(&str, &str); 8] = [
+const SPELLINGS: [(&str, &str); 10] = [
     ("-", "/"),
     ("日", " "),
+    ("周", " 周"),
+    ("星期", " 星期"),
     ("a.m.", "am"),
     ("p.m.", "pm"),
     ("上午", " am "),
@@ -175,6 +178,10 @@ fn split(text: &str) -> Option<Written> {
     let date = before.trim_end_matches(|c: char| c.is_ascii_digit());
     let rest = after.trim_start_matches(|c: char| c.is_ascii_digit() || ":.".contains(c));
     let clock = &text[date.len()..text.len() - rest.len()];
+    // jiff would read `20:5` as 20:05, but it may be 20:50 cut short.
+    if clock.split(':').skip(1).any(|digits| digits.len() < 2) {
+        return None;
+    }
     let clock = CLOCKS.iter().find_map(|format| civil::Time::strptime(format, clock).ok())?;
 
     let is_abbreviation = |word: &str| {
@@ -342,6 +349,9 @@ mod tests {
             "Nov. 27, 2026, 21:05 PM -0500",
             "9:05 pm on Friday 27th of November 2026 -0500",
             "2026年 11月 28日 星期日上午10:05:00 GMT+8",
+            "2026/11/28周六 10:05 +08:00",
+            "27-nov.-26 21:05 -0500",
+            "November-27-2026 21:05 -0500",
             "1795831500",
             "1795831500000",
         ] {
@@ -364,6 +374,7 @@ mod tests {
             ("Nov 27 9:00 UTC", "is not a valid date"),
             ("Nov 2026 9:00 UTC", "is not a valid date"),
             ("2026-11-10 20:00 AM UTC", "is not a valid date"),
+            ("2026-11-10 20:5 UTC", "is not a valid date"),
             ("ééééé:", "is not a valid date"),
             ("01/12/2026 9:00 UTC", "ambiguous date"),
             ("26/11/25 20:00 UTC", "ambiguous date"),
