@@ -58,11 +58,8 @@ impl Compiler {
             memory_mib: limits.build_memory_mib,
             file_mib: 1024,
             processes: 4096,
-            uid: None,
             read,
-            write: Vec::new(),
-            jail: None,
-            cluster: false,
+            ..Sandbox::default()
         };
         let barrier = sandbox::probe()?.barrier;
         let wrapper = Wrapper::new(&sysroot, &sandbox, barrier == Barrier::Jail, work)?;

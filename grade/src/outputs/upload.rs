@@ -50,14 +50,15 @@ pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
             continue;
         }
         if let Recipient::Canvas { is_zip, .. } = *recipient {
-            let packed = if is_zip { archive::zip(&files)? } else { archive::pack(&files)? };
+            let packed =
+                if is_zip { archive::zip(&files, |_| 0o644)? } else { archive::pack(&files)? };
             files =
                 [(format!("{FEEDBACK}.{}", if is_zip { "zip" } else { "tar.gz" }), packed)].into();
         }
         let path = |file: &str| recipient.path(&row.student, &file.replace('/', "-"));
         upload.extend(files.into_iter().map(|(file, contents)| (path(&file), contents)));
     }
-    ledger.write(name, archive::zip(&upload)?)?;
+    ledger.write(name, archive::zip(&upload, |_| 0o644)?)?;
     ledger.close()?;
     eprintln!("{name} has the feedback for {}", counted(addressed.len() as u64, "submission"));
     if name == MOODLE {

@@ -13,25 +13,10 @@ use nix::sys::signal::{Signal, raise};
 use nix::unistd::{getegid, geteuid};
 use serde::Serialize;
 
-use super::limits::Limits;
 use super::rustc::Expansion;
 use super::{Barrier, Confinement, Options, Probe, Sandbox, jail, this_program, user};
 use crate::files::scratch::Scratch;
 use crate::print::print;
-
-impl Sandbox {
-    fn limits(&self, own_users: bool) -> Limits {
-        Limits {
-            cpu_seconds: self.cpu_seconds,
-            memory_mib: self.memory_mib,
-            file_mib: self.file_mib,
-            open_files: if self.cluster { 8192 } else { 1024 },
-            // The process limit counts all of a user's processes. Set it only if the sandbox has a separate user or
-            // user namespace, because it would otherwise count the grader's processes too.
-            processes: (self.uid.is_some() || own_users).then_some(self.processes),
-        }
-    }
-}
 
 /// Applies the sandbox's restrictions to this process, then runs the program, which inherits them. If no program is
 /// given, prints a JSON report on what this machine supports instead.
@@ -50,7 +35,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     };
     let mut sandbox: Sandbox = serde_json::from_str(sandbox)?;
     let Some((program, arguments)) = options.command.split_first() else {
-        return report(&sandbox.limits(options.own_users).apply()?);
+        return report(&sandbox.apply_limits(options.own_users)?);
     };
     if !options.inside {
         return run_isolated(&sandbox);
@@ -65,7 +50,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     if let Some(uid) = sandbox.uid {
         command.uid(uid).gid(uid);
     }
-    sandbox.limits(options.own_users).apply()?;
+    sandbox.apply_limits(options.own_users)?;
     let Sandbox { read, write, cluster, jail, .. } = &sandbox;
     match jail {
         _ if options.any_files => {}

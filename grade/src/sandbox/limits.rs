@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
-use super::Deviation;
+use super::{Deviation, Sandbox};
 
 /// The process count limit, which `nix` does not provide on macOS.
 #[cfg(target_os = "linux")]
@@ -16,26 +16,18 @@ const PROCESSES: Option<Resource> = None;
 /// may have. Otherwise a run with 4,000 tasks would pass at home and fail here.
 const STACKS: u64 = 10_000 * (260 << 10);
 
-/// The resource limits for a process and its children.
-pub(super) struct Limits {
-    pub(super) cpu_seconds: u64,
-    pub(super) memory_mib: u64,
-    pub(super) file_mib: u64,
-    pub(super) open_files: u64,
-    pub(super) processes: Option<u64>,
-}
-
-impl Limits {
+impl Sandbox {
     /// Applies the limits to this process. Returns a `Deviation` for each memory, CPU or process limit that could not
-    /// be set as requested.
-    pub(super) fn apply(&self) -> Result<Vec<Deviation>> {
-        self.apply_with(setrlimit, |resource| Ok(getrlimit(resource)?.1))
+    /// be set as requested. `own_users` says that the process has its own user namespace.
+    pub(super) fn apply_limits(&self, own_users: bool) -> Result<Vec<Deviation>> {
+        self.apply_with(own_users, setrlimit, |resource| Ok(getrlimit(resource)?.1))
     }
 
-    /// Like `apply`, but takes the system calls as arguments so that tests can replace them. `set` sets a soft and a
-    /// hard limit, and `ceiling` returns the current hard limit.
+    /// Like `apply_limits`, but takes the system calls as arguments so that tests can replace them. `set` sets a soft and
+    /// a hard limit, and `ceiling` returns the current hard limit.
     fn apply_with(
         &self,
+        own_users: bool,
         set: impl Fn(Resource, u64, u64) -> nix::Result<()>,
         ceiling: impl Fn(Resource) -> nix::Result<u64>,
     ) -> Result<Vec<Deviation>> {
@@ -52,7 +44,8 @@ impl Limits {
         };
         limit(Resource::RLIMIT_CORE, 0, 0).context("RLIMIT_CORE")?;
         limit(Resource::RLIMIT_FSIZE, self.file_mib << 20, 0).context("RLIMIT_FSIZE")?;
-        limit(Resource::RLIMIT_NOFILE, self.open_files, 0).context("RLIMIT_NOFILE")?;
+        let open_files = if self.cluster { 8192 } else { 1024 };
+        limit(Resource::RLIMIT_NOFILE, open_files, 0).context("RLIMIT_NOFILE")?;
 
         let mut deviations = Vec::new();
         let wanted = self.memory_mib;
@@ -71,7 +64,10 @@ impl Limits {
         if seconds < wanted {
             deviations.push(Deviation::LessCpu { seconds, wanted });
         }
-        if let Some((processes, wanted)) = PROCESSES.zip(self.processes) {
+        // The process limit counts all of a user's processes. Set it only if the sandbox has a separate user or user
+        // namespace, because it would otherwise count the grader's processes too.
+        if let Some(processes) = PROCESSES.filter(|_| self.uid.is_some() || own_users) {
+            let wanted = self.processes;
             let count = limit(processes, wanted, 0).context("RLIMIT_NPROC")?;
             if count < wanted {
                 deviations.push(Deviation::FewerProcesses { count, wanted });
@@ -85,13 +81,9 @@ impl Limits {
 mod tests {
     use super::*;
 
-    const LIMITS: Limits = Limits {
-        cpu_seconds: 200,
-        memory_mib: 1024,
-        file_mib: 0,
-        open_files: 1024,
-        processes: Some(64),
-    };
+    fn sandbox() -> Sandbox {
+        Sandbox { cpu_seconds: 200, memory_mib: 1024, processes: 64, ..Sandbox::default() }
+    }
 
     #[test]
     fn a_system_that_refuses_to_limit_memory_can_grade() {
@@ -99,7 +91,7 @@ mod tests {
             Resource::RLIMIT_AS => Err(Errno::EINVAL),
             _ => Ok(()),
         };
-        let deviations = LIMITS.apply_with(macos, |_| Ok(u64::MAX)).unwrap();
+        let deviations = sandbox().apply_with(true, macos, |_| Ok(u64::MAX)).unwrap();
         assert_eq!(deviations, [Deviation::UnlimitedMemory]);
     }
 
@@ -113,6 +105,9 @@ mod tests {
             Deviation::LessCpu { seconds: 49, wanted: 200 },
             Deviation::FewerProcesses { count: 50, wanted: 64 },
         ];
-        assert_eq!(LIMITS.apply_with(set, |resource| Ok(ceiling(resource))).unwrap(), expected);
+        assert_eq!(
+            sandbox().apply_with(true, set, |resource| Ok(ceiling(resource))).unwrap(),
+            expected
+        );
     }
 }

@@ -144,7 +144,7 @@ pub struct Options {
 }
 
 /// The resource limits and access rights of a sandboxed process.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Sandbox {
     pub cpu_seconds: u64,
     /// The address space limit, in MiB.
@@ -211,15 +211,7 @@ fn ask<T: DeserializeOwned>(options: &[&str]) -> Result<T> {
 /// file.
 fn this_program() -> Result<PathBuf> {
     let link = Path::new("/proc/self/exe");
-    if link.is_symlink() {
-        return Ok(link.into());
-    }
-    // On Linux, `current_exe` fails without `/proc`. Fall back to looking up `argv[0]` on the `PATH`.
-    let by_name = |_| which(&env::args_os().next().unwrap_or_default());
-    let path = env::current_exe()
-        .or_else(by_name)
-        .context("cannot find the path of the current executable")?;
-    Ok(std::path::absolute(path)?)
+    Ok(if link.is_symlink() { link.into() } else { std::path::absolute(env::current_exe()?)? })
 }
 
 pub(crate) fn which(program: &OsStr) -> Result<PathBuf> {

@@ -1,6 +1,5 @@
 //! What the packages of all platforms are made of.
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use lablearn::handout::Reader;
 use super::selection::Selection;
 use super::vendor::vendor;
 use crate::commands::handout;
-use crate::files::hash;
+use crate::files::scratch::Scratch;
 use crate::files::workspace::{Files, PRISTINE};
 use crate::labs::Labs;
 use crate::policy::course::{Assignment, Course};
@@ -32,7 +31,7 @@ pub(super) struct Package {
     pub(super) tests: Vec<String>,
     time_limit: Option<Duration>,
     /// A new folder for the workspaces and crates, so that nothing of an earlier package is in them.
-    scratch: PathBuf,
+    scratch: Scratch,
 }
 
 /// The files of a workspace, which are also in a folder, so that cargo can read them.
@@ -83,8 +82,7 @@ impl Package {
                 names.join(", ")
             ));
         }
-        let target = std::path::absolute(cargo::target(&root))?;
-        let scratch = target.join(format!("packing-{}", hash::secret()?));
+        let scratch = Scratch::new(&std::path::absolute(cargo::target(&root))?)?;
         Ok(Package { root, staff, course, labs, assignment, secret, tests, time_limit, scratch })
     }
 
@@ -125,7 +123,7 @@ impl Package {
     }
 
     fn tree(&self, name: &str, reader: Reader) -> Result<Tree> {
-        let folder = self.scratch.join(name);
+        let folder = self.scratch.0.join(name);
         let mut files = handout::write(&self.staff, reader, &self.course, &folder)?;
         files.remove(PRISTINE);
         Ok(Tree { files, folder })
@@ -135,7 +133,7 @@ impl Package {
     /// that it needs, or a workspace that will take its place `later`.
     pub(super) fn source(&self, workspace: Tree, later: Option<&Tree>) -> Result<Files> {
         let others = later.map(|tree| tree.folder.as_path());
-        let crates = vendor(&workspace.folder, others, &self.scratch.join("vendor"))?;
+        let crates = vendor(&workspace.folder, others, &self.scratch.0.join("vendor"))?;
         let labs = handout::labs(&workspace.files)?;
         let first = labs.chosen().first().context("no lab is selected")?.parts[0].clone();
         let mut source = self.templates("scripts")?;
@@ -162,12 +160,6 @@ impl Package {
             ("secret".to_owned(), format!("{}\n", self.secret).into()),
             ("options".to_owned(), format!("tests={tests}\nseconds={seconds}\n").into()),
         ])
-    }
-}
-
-impl Drop for Package {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.scratch);
     }
 }
 

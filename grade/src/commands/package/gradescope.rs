@@ -10,17 +10,14 @@
 //!  vendor/           every crate, for builds without a network
 //! ```
 
-use std::io::{Cursor, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
 use lablearn::handout::Reader;
-use zip::ZipWriter;
-use zip::write::SimpleFileOptions;
 
 use super::contents::{Package, TimeLimit};
-use crate::files::ledger;
+use crate::files::{archive, ledger};
 use crate::print::print;
 use crate::sandbox::user;
 
@@ -36,17 +33,11 @@ pub(super) fn pack(package: &Package, out: &Path) -> Result<()> {
     let mut files = package.source(package.workspace(Reader::Grader, &selection)?, None)?;
     files.extend(package.settings(&seconds));
 
-    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (path, contents) in &files {
-        let mode = match path.as_str() {
-            "secret" => 0o600,
-            path if path.contains('/') => 0o644,
-            _script => 0o755,
-        };
-        zip.start_file(path, SimpleFileOptions::default().unix_permissions(mode))?;
-        zip.write_all(contents)?;
-    }
-    let zip = zip.finish()?.into_inner();
+    let zip = archive::zip(&files, |path| match path {
+        "secret" => 0o600,
+        path if path.contains('/') => 0o644,
+        _script => 0o755,
+    })?;
     user::keep_new_files_private();
     ledger::save(out, &zip)?;
     let size = zip.len().div_ceil(1_000_000);

@@ -41,8 +41,7 @@ pub(super) fn vendor(tree: &Path, other: Option<&Path>, folder: &Path) -> Result
 /// Returns the names and versions of the crates that may be built on the platform, such as `libc-0.2.180`.
 fn built_in(tree: &Path) -> Result<BTreeSet<String>> {
     let platform = format!("--filter-platform={PLATFORM}");
-    // `setup.sh` turns on a feature of `grade`.
-    let arguments = ["metadata", "--locked", "--format-version=1", "--all-features", &platform];
+    let arguments = ["metadata", "--locked", "--format-version=1", &platform];
     let metadata = cargo::run(tree, &arguments, &[])?;
     let metadata: Value = serde_json::from_slice(&metadata)?;
     let built =
