@@ -2,16 +2,20 @@
 //!
 //! An export may replace only those grades on the platform. Any other was entered by someone, perhaps after an appeal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::sheet::{BLACKBOARD, CANVAS, Sheet};
+use super::options::Tables;
+use super::sheet::{BLACKBOARD, BRIGHTSPACE, CANVAS, Sheet, is_excuse};
 use super::spreadsheet::{harmless, number};
-use super::unused::{Kind, Unused};
+use super::table::{self, Row, Table};
+use super::unused::Unused;
+use super::{platforms, roster};
+use crate::files::text::key;
 use crate::files::{ledger, read_json, replace_text};
 
 const ENDING: &str = "exported.json";
@@ -52,15 +56,43 @@ impl Sheet {
         replace_text(&file.with_extension(ENDING), &(serde_json::to_string(&stored)? + "\n"))
     }
 
+    /// Returns each student's cell in the roster's column that an import of this sheet would replace.
+    pub(super) fn cells_in(&self, roster: &Table) -> Option<BTreeMap<String, String>> {
+        let (headers, own) = (&roster.header.cells, self.header.last()?);
+        let title = |header| platforms::assignment_title(headers, header);
+        // A platform matches a column that the sheet gives no id by its title.
+        let own_title = key(title(own).unwrap_or(own));
+        let by_title =
+            || headers.iter().position(|it| title(it).map(key).as_ref() == Some(&own_title));
+        let grades = headers.iter().position(|it| it == own).or_else(by_title)?;
+        let ids = headers.iter().position(|it| key(it) == key(&self.header[self.id_column()]))?;
+
+        let with_id = |row: &Row| (table::id(&row.cells[ids]), row.cells[grades].clone());
+        let by_id: BTreeMap<String, String> = roster.rows.iter().map(with_id).collect();
+        let cell = |(student, row): (&String, &Vec<String>)| {
+            Some((student.clone(), by_id.get(&table::id(row.get(self.id_column())?))?.clone()))
+        };
+        Some(self.rows.iter().filter_map(cell).collect())
+    }
+
+    /// Takes the grades from a grading run's roster as it is now, since staff may have downloaded a newer one.
+    pub(crate) fn refresh(&mut self, tables: &Tables) {
+        let file = tables.roster.as_deref().filter(|file| file.is_file());
+        let cells = file.and_then(|file| self.cells_in(&roster::read(file, tables).ok()?));
+        self.grades.extend(cells.unwrap_or_default());
+    }
+
     /// Finds the grades on the platform that are not among the recalled scores, so that no export replaces them.
     pub(crate) fn protect(&mut self, unused: &Unused) {
         for (student, cells) in &self.rows {
-            let reported = unused.of(student).find(|fact| fact.kind == Kind::Grade);
-            let Some(cell) = reported.map(|fact| &fact.detail).or(self.grades.get(student)) else {
+            let cell = self.grades.get(student).or(unused.grade(student));
+            let Some(cell) = cell.filter(|cell| is_grade(cell) || is_excuse(cell)) else {
                 continue;
             };
             let id = harmless(cells.get(self.id_column()).map_or("", String::as_str));
-            let grade = number(cell.replace(',', ".").parse().ok());
+            // After a resubmission, Blackboard shows the grade as `Needs Grading(30.00)`.
+            let points = cell.rsplit('(').next().unwrap_or(cell).trim_end_matches(')');
+            let grade = number(points.replace(',', ".").parse().ok());
             if !self.exported.contains(&[id, grade.clone()]) {
                 self.foreign.insert(student.clone(), grade);
             }
@@ -71,8 +103,13 @@ impl Sheet {
     fn id_column(&self) -> usize {
         match &*self.file {
             CANVAS => 1,
-            BLACKBOARD => 2,
+            // The username comes last. Brightspace's `OrgDefinedId` may be empty.
+            BLACKBOARD | BRIGHTSPACE => self.header.len().saturating_sub(2),
             _ => 0,
         }
     }
+}
+
+pub(super) fn is_grade(cell: &str) -> bool {
+    cell.contains(char::is_numeric)
 }

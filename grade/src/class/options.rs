@@ -24,7 +24,7 @@ pub(crate) struct Tables {
     /// Submission times: a platform export that includes them, or a CSV file with `submission` and
     /// `time` columns.
     #[arg(long)]
-    pub(super) times: Option<PathBuf>,
+    pub(crate) times: Option<PathBuf>,
     /// The encoding, such as windows-1252 or gbk, of tables that are not UTF-8 and have no byte
     /// order mark. Applies to --roster, --times and matches.csv.
     #[arg(long, value_parser = encoding)]

@@ -128,6 +128,11 @@ impl Unused {
         all.filter(|(_, fact)| Kind::DOUBTS.contains(&fact.kind))
     }
 
+    /// Returns the grade that the platform already has for a student.
+    pub(super) fn grade(&self, student: &str) -> Option<&String> {
+        self.of(student).find(|fact| fact.kind == Kind::Grade).map(|fact| &fact.detail)
+    }
+
     pub(crate) fn is_excused(&self, student: &str) -> bool {
         self.of(student).any(|fact| fact.kind == Kind::Excused)
     }

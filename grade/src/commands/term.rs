@@ -111,16 +111,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
             out.display()
         );
     }
-    let mut gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
-    for (assignment, grading) in course.assignments.iter().zip(&mut gradings) {
-        let Some(Graded { folder, book, sheet: Some(sheet), .. }) = grading else { continue };
-        // A grading run that was not made for an assignment may have exported its own scores.
-        sheet.recall(&folder.join(&sheet.file))?;
-        if let Some(out) = &out {
-            sheet.recall(&out.join(table::file_name(assignment, sheet)))?;
-        }
-        sheet.protect(&book.unused);
-    }
+    let gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
     let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
 
     print(&term.summary()?);
@@ -163,8 +154,7 @@ impl Term {
         let table = self.table()?;
         let for_excel = ("term-excel.csv".to_owned(), spreadsheet::with_mark(&table));
         let sheets = self.sheets()?;
-        let exports = sheets.iter().map(|(name, _, text)| (name.clone(), text.clone()));
-        let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(exports);
+        let files = [(TABLE.to_owned(), table), for_excel].into_iter().chain(sheets.clone());
         let files: Vec<(String, String)> = files.chain(self.reports()?).collect();
 
         scratch::create_folder(out, 0o700)?;
@@ -181,13 +171,18 @@ impl Term {
             }
         }
         files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
-        sheets.iter().try_for_each(|(name, sheet, _)| sheet.remember(&out.join(name)))?;
+        // This includes the exports that were removed because they do not fit. Staff may have uploaded them.
+        for (assignment, grading) in self.course.assignments.iter().zip(&self.gradings) {
+            if let Some(Graded { sheet: Some(sheet), .. }) = grading {
+                sheet.remember(&out.join(gradings::export_name(assignment, sheet)))?;
+            }
+        }
         ledger.close()?;
 
         print(&format!("\nterm gradebook: {}\n", out.join(TABLE).display()));
         print(&format!("student reports: {}\n", out.join(FEEDBACK).display()));
         if !sheets.is_empty() {
-            let names: Vec<&str> = sheets.iter().map(|(name, ..)| &**name).collect();
+            let names: Vec<&str> = sheets.iter().map(|(name, _)| &**name).collect();
             let names = names.join(", ");
             print(&format!(
                 "import these files from the --out folder, not those from `grade run`: \

@@ -115,13 +115,43 @@ fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
 
     // Al appeals successfully, and the term switches to raw points.
     course.export_from_canvas(100, ["30", "100"]);
-    course.run(run, 0);
     expect(&course.run_term(&["--raw"], 0), "clear its cell in the roster (1): Al\n");
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
+
+    course.export_from_canvas(100, ["", "100"]);
+    course.run_term(&["--raw"], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,0 Bo,12,,35");
+
+    // An earlier release exported these points without a choice, and kept no record.
+    fs::remove_file(course.0.join("term/lab-canvas.exported.json")).unwrap();
+    course.export_from_canvas(100, ["0", "35"]);
+    course.run_term(&[], 1);
+    course.run_term(&["--scale"], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,0 Bo,12,,100");
 
     // These scores would have no late penalty.
     course.run("--out=flags --tests=3A --roster=roster.csv --raw", 1);
     assert!(!course.0.join("flags/canvas.csv").exists());
+    course.write("roster.csv", &course.read("roster.csv").replace("Lab", "Quiz").replace("35", ""));
+    course.run("--out=flags --tests=3A --roster=roster.csv --raw --assignment=Quiz", 1);
+    course.expect_in("flags/canvas.csv", "Bo,12,,5");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn the_term_withholds_a_rejected_lab_that_an_older_gradebook_does_not_mention() {
+    let course = Course::new("withheld-older", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
+    let files = sources(&course.0.join("toy"), &["raft", "kvraft"]);
+    workspace::write(&files, &course.0.join("class/al")).unwrap();
+    let shared = "pub static N: std::sync::Mutex<u64> = std::sync::Mutex::new(0);\n";
+    let path = "class/al/kvraft/src/lib.rs";
+    course.write(path, &(course.read(path) + shared));
+    course.run("--out=out --assignment=lab", 1);
+
+    let field = r#""has_rejected_lab":true,"#;
+    course.expect_in("out/gradebook.json", field);
+    course.write("out/gradebook.json", &course.read("out/gradebook.json").replace(field, ""));
+    expect(&course.run_term(&[], 1), "an unreviewed rejection (1): al in lab");
 }
 
 #[test]
@@ -131,7 +161,8 @@ fn an_export_fits_the_platform_and_replaces_only_its_own_grades() {
     course.hand_in("al_11_901_lab", FAIL);
     course.hand_in("bo_12_902_lab", FAIL);
     course.export_from_canvas(100, ["", ""]);
-    let run = "--tests=3A --roster=roster.csv --assignment=Lab";
+    // The only column is chosen while it is empty, and then stays chosen.
+    let run = "--tests=3A --roster=roster.csv";
     expect(&course.run(&format!("{run} --out=out"), 1), "not 5; pass --scale or --raw");
     assert!(!course.0.join("out/canvas.csv").exists());
     course.run(&format!("{run} --out=out --scale"), 0);
@@ -147,6 +178,13 @@ fn an_export_fits_the_platform_and_replaces_only_its_own_grades() {
     }
     ended(command(&course.0, &["merge", "out", "--out=merged"]), 0);
     assert_eq!(course.scores_in("merged/canvas.csv"), "Bo,12,,100");
+
+    // The roster's new grade does not outdate an edited report.
+    course.export_from_canvas(100, ["30.00", ""]);
+    course.run(&format!("{run} --out=out --scale"), 0);
+    course.write("out/bo_12/feedback/report.txt", "Well done.");
+    course.export_from_canvas(100, ["30.00", "100.00"]);
+    course.run(&format!("{run} --out=out --scale"), 0);
 }
 
 #[test]
@@ -211,6 +249,16 @@ fn gradescope_applies_the_late_policy_from_each_students_deadline() {
     assert!(results(28, 0)["score"].is_null());
     assert_eq!(results(20, 1)["extra_data"]["discard"], true);
 
+    // JUnit has no score, so it needs no time.
+    course.run("--out=out --junit=junit.xml", 0);
+
+    fs::remove_dir_all(course.0.join("out")).unwrap();
+    course.write("toy/grade.toml", &format!("parts.3B.hidden = true\n{LATE}"));
+    let hidden = results(25, 0);
+    assert_eq!(hidden["score"], 24.5);
+    assert_eq!(hidden["output"], "This submission is late, which costs 30 %.");
+
+    fs::remove_dir_all(course.0.join("out")).unwrap();
     course.write("toy/grade.toml", TERM);
     assert!(results(25, 0)["score"].is_null());
 }

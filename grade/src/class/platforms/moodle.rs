@@ -17,7 +17,6 @@ use crate::class::item::Item;
 use crate::class::recipient::Recipient;
 use crate::class::sheet::{Assignment, MOODLE, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
-use crate::files::text::key;
 
 /// Returns the part of a file name that identifies its owner, such as `Ada Lovelace_1815`. That part comes before
 /// `_assignsubmission_file` or `_assignsubmission_onlinetext`. Returns `None` if the file name is not from Moodle.
@@ -147,14 +146,7 @@ pub(super) fn worksheet(roster: &Students) -> Option<Sheet> {
 /// Returns the gradebook import file, which identifies students by email address.
 pub(super) fn by_email(roster: &Students, assignment: Option<&str>) -> Sheet {
     let mut sheet = Sheet::with_header(MOODLE, &["Email address", assignment.unwrap_or(UNNAMED)]);
-    let is_graded = |header: &String| {
-        let title = self::assignment(header).map(|item| key(item.title));
-        title.is_some() && title == assignment.map(key)
-    };
-    let grades = roster.table.header.cells.iter().position(is_graded);
     for (student, row) in roster.rows() {
-        let grade = grades.map(|n| &row.cells[n]).filter(|cell| cell.contains(char::is_numeric));
-        sheet.grades.extend(grade.map(|grade| (student.to_owned(), grade.clone())));
         if let Some(email) = roster.table.value(row, Column::Email) {
             sheet.rows.insert(student.to_owned(), vec![email.to_owned()]);
         }

@@ -110,6 +110,7 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
     for (file, roster) in [
         ("al.zip", "Student,ID,SIS Login ID,Lab (5)\nAl,11,al,GRADE"),
         ("al.zip", "Username,Lab [Total Pts: 100 Score] |7\nal,GRADE"),
+        ("al.zip", "Username,Lab [Total Pts: 100 Score] |7\nal,Needs Grading(GRADE)"),
         ("al.zip", "Username,Lab Points Grade <Numeric>,End-of-Line Indicator\nal,GRADE,#"),
         (moodle, "Identifier,Full name,Grade\nParticipant 7,Al Wu,GRADE"),
         (moodle, "First name,Last name,Email address,Assignment: Lab (Real)\nAl,Wu,a@b.c,GRADE"),
@@ -120,7 +121,8 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
         // Exports `score` while the platform shows `grade`, and returns whether the student is in the file.
         let is_exported = |grade: &str, score: f64| {
             let options = Tables { assignment: Some("Lab".to_owned()), ..Tables::default() };
-            let class = class(&[file], roster.replace("GRADE", grade), "", options).unwrap();
+            let table = roster.replace("GRADE", grade).replace("()", "");
+            let class = class(&[file], table, "", options).unwrap();
             let mut sheet = class.sheet.unwrap();
             sheet.recall(&path).unwrap();
             sheet.protect(&class.known.unused);
@@ -135,4 +137,24 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
         assert!(!is_exported("30.00", 35.0) && !is_exported("30.00", 35.0), "{roster}");
         assert!(is_exported("30.00", 30.0), "{roster}");
     }
+}
+
+#[test]
+fn a_grade_is_kept_in_the_default_column_and_for_a_student_without_a_number() {
+    let kept = |roster: &str, assignment: Option<&str>| {
+        let options = Tables { assignment: assignment.map(str::to_owned), ..Tables::default() };
+        let class = class(&["al.zip", "bo.zip"], roster, "", options).unwrap();
+        let (mut sheet, total) = (class.sheet.unwrap(), Total { points: 100.0, bonus: 0.0 });
+        let scores = |al, bo| [(&*class.entries[0].student, al), (&*class.entries[1].student, bo)];
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("scores.csv");
+        let first = sheet.export(total, scores(30.0, 10.0).into_iter());
+        ledger::save(&path, sheet.text(total, &first).unwrap()).unwrap();
+        sheet.recall(&path).unwrap();
+        sheet.protect(&class.known.unused);
+        sheet.export(total, scores(35.0, 10.0).into_iter()).kept.join(" ").to_lowercase()
+    };
+    assert_eq!(kept("Student,ID,SIS Login ID,raftlab (7)\nAl,11,al,30\nBo,12,bo,30", None), "bo");
+    let header = "OrgDefinedId,Username,Lab Points Grade <Numeric>,End-of-Line Indicator";
+    assert_eq!(kept(&format!("{header}\n,al,30,#\n,bo,30,#"), Some("Lab")), "bo");
 }

@@ -15,6 +15,8 @@ pub(super) struct Scope {
     pub(super) choice: Choice,
     /// The filters that select tests, from `--tests` or from the assignment. Empty if whole labs are graded.
     pub(super) tests: Vec<String>,
+    /// `--assignment` was given, if only as the title of a column on the platform.
+    is_named: bool,
     /// All labs in the workspace, before any selection.
     all: Labs,
 }
@@ -57,7 +59,7 @@ impl Scope {
         if !labs.is_empty() {
             choice.labs.clone_from(labs);
         }
-        Ok(Scope { course, assignment, choice, tests, all })
+        Ok(Scope { course, assignment, choice, tests, is_named: named.is_some(), all })
     }
 
     /// Returns the labs to read and build: those in `choice`, and those that the test filters refer to.
@@ -71,8 +73,10 @@ impl Scope {
     }
 
     /// Returns `true` if only `grade term` may export the scores, because they lack the course's late penalties.
+    /// A column that is none of the course's assignments, such as a quiz, has no such penalties.
     pub(super) fn is_for_term(&self) -> bool {
-        self.assignment.is_some() || self.course.assignments.iter().any(|one| one.due.is_some())
+        let has_deadlines = self.course.assignments.iter().any(|one| one.due.is_some());
+        self.assignment.is_some() || has_deadlines && !self.is_named
     }
 
     /// Returns a hint for staff about applying late penalties, if the course has assignments.

@@ -7,12 +7,14 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::stored_names::infer;
 use super::{Options, matches};
-use crate::class::gradebook::{Gradebook, Row};
+use crate::class::gradebook::{Gradebook, Marks, Row};
 use crate::class::identity::Identity;
 use crate::class::sheet::Sheet;
 use crate::commands::run::settings::Settings;
+use crate::files::read_json;
 use crate::files::workspace::resolved;
 use crate::labs::Labs;
+use crate::outputs::results::GRADE;
 use crate::policy::course::{Assignment, Course};
 
 /// The results of one grading run, read from its output folder.
@@ -68,6 +70,7 @@ pub(super) fn assign(
             continue;
         };
         let mut book = Gradebook::read(folder)?;
+        add_rejected_labs(folder, &mut book);
         let assignment = if let Some(name) = name {
             let assignment = course.assignment(name)?;
             named.insert(&*assignment.name);
@@ -82,9 +85,22 @@ pub(super) fn assign(
         };
         matches::apply(folder, &mut settings, &mut book, labs, options.accept_suggestions)?;
         book.deadlines.trusts_policy |= options.trust_policy;
+        let inputs = settings.inputs.take();
         let mut graded = Graded::new(folder, settings, book);
-        if let Some(sheet) = graded.sheet.as_mut().filter(|sheet| !sheet.scale && !sheet.raw) {
-            (sheet.scale, sheet.raw) = (options.scale && sheet.maximum > Some(0.0), options.raw);
+        if let Some(sheet) = &mut graded.sheet {
+            if !sheet.scale && !sheet.raw {
+                (sheet.scale, sheet.raw) =
+                    (options.scale && sheet.maximum > Some(0.0), options.raw);
+            }
+            // A grading run that was not made for an assignment may have exported its own scores.
+            sheet.recall(&folder.join(&sheet.file))?;
+            if let Some(out) = out {
+                sheet.recall(&out.join(export_name(assignment, sheet)))?;
+            }
+            if let Some(inputs) = &inputs {
+                sheet.refresh(&inputs.tables);
+            }
+            sheet.protect(&graded.book.unused);
         }
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
@@ -97,6 +113,19 @@ pub(super) fn assign(
     }
     ensure!(!found.is_empty(), "none of the paths contains a grading run");
     Ok(course.assignments.iter().map(|assignment| found.remove(&*assignment.name)).collect())
+}
+
+pub(super) fn export_name(assignment: &Assignment, sheet: &Sheet) -> String {
+    format!("{}-{}", assignment.name, sheet.file)
+}
+
+/// Before version 7, a gradebook does not say whether the scan rejected a single lab. The submission's grade does.
+fn add_rejected_labs(folder: &Path, book: &mut Gradebook) {
+    for Row { submission, marks, .. } in book.rows.iter_mut().filter(|row| row.has_findings()) {
+        if let (Some(marks), Ok(grade)) = (marks, read_json(&folder.join(submission).join(GRADE))) {
+            marks.has_rejected_lab |= Marks::of(&grade).has_rejected_lab;
+        }
+    }
 }
 
 /// Splits a `NAME=FOLDER` argument at the `=`. An argument that is an existing path is not split.

@@ -5,10 +5,9 @@ use anyhow::Result;
 use super::Term;
 use super::account::Account;
 use super::entry::Entry;
-use super::gradings::Graded;
+use super::gradings::{Graded, export_name};
 use crate::class::sheet::{Export, Sheet, Total};
 use crate::class::spreadsheet::{self, harmless, number};
-use crate::policy::course::Assignment;
 
 const COLUMNS: [&str; 7] =
     ["student", "id", "total", "max_total", "percent", "slip_days_used", "slip_days_left"];
@@ -67,20 +66,16 @@ impl Term {
         Some((sheet, book.total(), sheet.export(book.total(), scores)))
     }
 
-    /// Returns the score exports, as file name, template and contents. There is one export for each assignment whose
+    /// Returns the score exports, as pairs of file name and contents. There is one export for each assignment whose
     /// submissions came from a learning platform.
-    pub(super) fn sheets(&self) -> Result<Vec<(String, &Sheet, String)>> {
+    pub(super) fn sheets(&self) -> Result<Vec<(String, String)>> {
         let mut files = Vec::new();
         for (n, assignment) in self.course.assignments.iter().enumerate() {
             let Some((sheet, total, export)) = self.export(n) else { continue };
-            files.push((file_name(assignment, sheet), sheet, sheet.text(total, &export)?));
+            files.push((export_name(assignment, sheet), sheet.text(total, &export)?));
         }
         Ok(files)
     }
-}
-
-pub(super) fn file_name(assignment: &Assignment, sheet: &Sheet) -> String {
-    format!("{}-{}", assignment.name, sheet.file)
 }
 
 impl Account {
