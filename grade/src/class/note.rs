@@ -69,15 +69,4 @@ impl Note {
             Note::Ignored => "has files or folders that were ignored",
         }
     }
-
-    pub(crate) fn withholds_score(self) -> bool {
-        use Note::{Disputed, GraderFailed, NeedsTime, NoScore, Unfinished, Unreadable};
-        match self {
-            Note::Unused(kind) => Kind::DOUBTS.contains(&kind),
-            Note::Rejected | Note::OtherVersion | Note::LaterCommit => true,
-            _ => {
-                [Unreadable, GraderFailed, Unfinished, NeedsTime, Disputed, NoScore].contains(&self)
-            }
-        }
-    }
 }

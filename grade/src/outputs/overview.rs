@@ -137,10 +137,6 @@ pub(crate) fn advice(note: Note) -> Option<&'static str> {
 }
 
 impl Concern<'_> {
-    pub(crate) fn advice(&self) -> Option<&'static str> {
-        advice(self.note?)
-    }
-
     pub(crate) fn is_urgent(&self) -> bool {
         self.rank().0 < URGENT.len()
     }

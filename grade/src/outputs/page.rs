@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use super::html::{address, escaped, head};
-use super::overview::{Case, Concern, Overview, Rate, averages, step};
+use super::overview::{Case, Concern, Overview, Rate, advice, averages, step};
 use super::{FEEDBACK, REPORT};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Marks, Row, StudentScore};
@@ -141,7 +141,8 @@ impl<'a> Page<'a> {
 
     fn concern(&mut self, concern: &Concern) -> fmt::Result {
         let Concern { note, title, cases } = concern;
-        let class = match (note.is_some_and(Note::withholds_score), concern.is_urgent()) {
+        let withholds = |note| note == Note::NoScore || self.overview.withheld().contains(&note);
+        let class = match (note.is_some_and(withholds), concern.is_urgent()) {
             (true, _) => "bad",
             (_, true) => "warn",
             _ => "",
@@ -157,7 +158,7 @@ impl<'a> Page<'a> {
         names.extend((count > NAMES).then(|| "...".to_owned()));
         write!(self.html, "<span class=dim>: {}</span>", names.join(SEPARATOR))?;
         self.html.push_str("</span></summary><div>");
-        if let Some(advice) = concern.advice() {
+        if let Some(advice) = note.and_then(advice) {
             write!(self.html, "<p class=dim>{advice}</p>")?;
         }
         let (plain, explained): (Vec<&Case>, _) =
