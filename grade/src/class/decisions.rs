@@ -15,7 +15,7 @@ use super::cells::{self, Row};
 use super::entry::Entry;
 use super::finding::Owner;
 use super::gradebook::Gradebook;
-use super::item::{file_name, stem};
+use super::item::stem;
 use super::owners::Owners;
 use super::people::Person;
 use super::reserved::MATCHES;
@@ -123,8 +123,7 @@ impl Decisions {
         if self.is_generated {
             return Decisions::read(None, None);
         }
-        let names =
-            |it: &Entry| [&it.author, &it.name, &file_name(&it.path)].map(|name| gist(name));
+        let names = |it: &Entry| [&it.author, &it.name, &it.file].map(|name| gist(name));
         let all = grouped(files.iter().flat_map(|it| zip(names(it), repeat(cell_of(it)))));
         for Line { about, cells: [file, _, decision], .. } in &mut self.lines {
             let similar = BTreeSet::from_iter(all.get(&gist(file)).cloned().unwrap_or_default());
@@ -236,12 +235,10 @@ impl Decisions {
 /// Reads a table that release 2027.5 or earlier has accepted in a legacy encoding, without recording which. Returns
 /// `None` unless the text has exactly the rows that the gradebook has recorded.
 fn as_recorded(folder: &Path) -> Option<String> {
-    const LEGACY: &str = "gbk big5 sjis euc-kr euc-jp cp1252 cp1250 cp1251 cp1253 cp1254 cp1255 \
-                          cp1256 cp1257 cp1258 windows-874 latin2 koi8-u cp866 utf-16le utf-16be";
     let recorded = Gradebook::read(folder).ok()?.guesses.rows;
     let bytes = text::bytes(&folder.join(MATCHES)).ok()?;
-    let decode = |label: &str| spreadsheet::decode(&bytes, Encoding::for_label(label.as_bytes()));
-    LEGACY.split(' ').filter_map(decode).find(|text| {
+    let decode = |encoding| spreadsheet::decode(&bytes, Some(encoding));
+    spreadsheet::legacy_encodings().filter_map(decode).find(|text| {
         Decisions::parse(String::new(), text.clone(), false).is_ok_and(|it| it.rows() == recorded)
     })
 }
@@ -263,9 +260,9 @@ pub(crate) fn has_table(folder: &Path) -> bool {
 }
 
 /// Returns the name under which the table lists a submission: that of its file, or else its folder or account.
-pub(super) fn cell_of(Entry { author, path, .. }: &Entry) -> String {
-    let is_own_name = path.is_file() && stem(path) == *author;
-    as_cell(&if is_own_name { file_name(path) } else { format!("{author}/") })
+pub(super) fn cell_of(Entry { author, path, file, .. }: &Entry) -> String {
+    let is_own_name = path.is_file() && stem(file.as_ref()) == *author;
+    as_cell(&if is_own_name { file.clone() } else { format!("{author}/") })
 }
 
 /// Returns a text as the table has it. Applying this again changes nothing.

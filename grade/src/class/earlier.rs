@@ -6,7 +6,6 @@ use super::decisions::{KEPT, WAIT, has_table};
 use super::entry::Entry;
 use super::finding::{Finding, Owner};
 use super::gradebook::Gradebook;
-use super::item::file_name;
 use super::keys::is_particle_in;
 use super::owners::Owners;
 use super::reserved::HISTORY;
@@ -40,7 +39,7 @@ impl<'o> Earlier<'o> {
     fn student(&self, file: &Entry) -> Option<&String> {
         let row = self.book.rows.iter().find(|row| row.submission == file.name);
         // A report beside the work has no row, only a note.
-        let is_note = |fact: &Fact| fact.subject.starts_with(&(file_name(&file.path) + ","));
+        let is_note = |fact: &Fact| fact.subject.starts_with(&format!("{},", file.file));
         let noted = || self.book.roster.keys().find(|name| self.book.unused.of(name).any(is_note));
         row.map(|row| &row.student).or_else(noted)
     }

@@ -21,6 +21,8 @@ pub(crate) struct Entry {
     pub(super) attempt: Option<Attempt>,
     pub(super) recipient: Option<Recipient>,
     pub(crate) path: PathBuf,
+    /// The last component of `path`, decoded.
+    pub(super) file: String,
     pub(crate) time: Option<Time>,
     pub(crate) claim: Claim,
     /// An error message, if an imported table has deadline information for this entry that could not be parsed.

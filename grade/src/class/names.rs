@@ -13,6 +13,7 @@ use super::item::{Item, children, file_name, stem};
 use super::options::Layout;
 use super::people::Person;
 use super::platforms::{self, Platform, blackboard, canvas, moodle};
+use super::spelling::Spelling;
 use super::table::Table;
 use super::unused::{Fact, Kind};
 use super::words::{SHORT, without_digits};
@@ -35,10 +36,11 @@ pub(super) fn uploads(
     chosen: Option<Platform>,
     roster: Option<&Table>,
     layout: Layout,
+    spelling: &Spelling,
 ) -> Result<(Platform, Vec<Upload>)> {
-    let mut items = paths::items(paths)?;
+    let mut items = paths::items(paths, spelling)?;
     if layout == Layout::Class && chosen != Some(Platform::Plain) {
-        items = in_downloads(&items, roster)?.unwrap_or(items);
+        items = in_downloads(&items, roster, spelling)?.unwrap_or(items);
     }
     let (platform, uploads) = platforms::read(items, chosen, roster)?;
     if layout == Layout::Class && chosen.is_none() && platform == Platform::Plain {
@@ -47,7 +49,9 @@ pub(super) fn uploads(
             [folder] => children(folder).unwrap_or_default(),
             files => files.to_vec(),
         };
-        blackboard::check_language(&paths.into_iter().map(Item::of).collect::<Vec<_>>())?;
+        blackboard::check_language(
+            &paths.into_iter().map(|path| spelling.item(path)).collect::<Vec<_>>(),
+        )?;
     }
     let plain = uploads.iter().filter(|upload| upload.account.is_none());
     paths::check_plain(&plain.map(|upload| &upload.item).collect::<Vec<_>>())?;
@@ -56,13 +60,18 @@ pub(super) fn uploads(
 
 /// Returns the combined contents of `folders`, if each one is a download from a platform. A download holds a whole
 /// class's uploads. Returns `None` if any item is something else, such as one student's work.
-fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<Item>>> {
+fn in_downloads(
+    folders: &[Item],
+    roster: Option<&Table>,
+    spelling: &Spelling,
+) -> Result<Option<Vec<Item>>> {
     let mut all = Vec::new();
     for folder in folders {
         if !folder.path.is_dir() || Platform::marked_in(&folder.name).is_some() {
             return Ok(None);
         }
-        let items: Vec<Item> = children(&folder.path)?.into_iter().map(Item::of).collect();
+        let items: Vec<Item> =
+            children(&folder.path)?.into_iter().map(|path| spelling.item(path)).collect();
         if !platforms::is_download(&folder.path, &items, roster) {
             return Ok(None);
         }
@@ -78,6 +87,7 @@ pub(super) fn entries(
     uploads: Vec<Upload>,
     layout: Layout,
     labs: &Labs,
+    spelling: &Spelling,
 ) -> Result<Vec<Entry>> {
     // Canvas marks late uploads in their file names. If no upload is marked, the assignment may have no deadline on
     // Canvas, so an unmarked upload is not necessarily on time.
@@ -97,13 +107,14 @@ pub(super) fn entries(
             Layout::Single => vec![item.path],
             Layout::Class => submissions_at(&item.path, labs)?,
         };
-        let entry = |path| Entry {
+        let entry = |path: PathBuf| Entry {
             name: student.clone(),
             student: student.clone(),
             author: student.clone(),
             account: account.clone(),
             attempt: attempt.clone(),
             recipient: recipient.clone(),
+            file: spelling.of(&path),
             path,
             claim,
             ..Entry::default()
@@ -140,7 +151,7 @@ pub(super) fn leave_out_attachments(entries: &mut [Entry], labs: &Labs) {
             if let Some(kept) = work.iter().find(|kept| kept.name == entry.name) {
                 entry.skipped.clone_from(&kept.skipped);
             } else {
-                (entry.is_left_out, entry.student) = (true, file_name(&entry.path));
+                (entry.is_left_out, entry.student) = (true, entry.file.clone());
             }
         }
     }
@@ -216,7 +227,7 @@ fn skip_what_is_not_work(own: &mut Vec<Entry>, labs: &Labs) {
         let kind =
             if is_later && has_code(&other.path, labs) { Kind::LaterCode } else { Kind::Upload };
         let folders = labs.first_crates().join("/src or ");
-        let subject = format!("{}, which has no {folders}/src", with_contents(&other.path));
+        let subject = format!("{}, which has no {folders}/src", with_contents(&other));
         own[0].skipped.push(Fact::new(kind, &subject, ""));
     }
 }
@@ -230,10 +241,10 @@ fn turn(entry: &Entry) -> Option<Vec<u8>> {
 }
 
 /// Returns a file's name, or a folder's name followed by a summary of its contents.
-fn with_contents(path: &Path) -> String {
-    let Ok(inside) = children(path) else { return file_name(path) };
+fn with_contents(Entry { path, file, .. }: &Entry) -> String {
+    let Ok(inside) = children(path) else { return file.clone() };
     let names: Vec<String> = inside.iter().map(|child| file_name(child)).collect();
-    format!("{} ({})", file_name(path), text::excerpt(&names.join(", ")))
+    format!("{file} ({})", text::excerpt(&names.join(", ")))
 }
 
 /// Returns `true` if `path` is a Rust file or contains one. Call this only for a path that contains no workspace.
@@ -268,7 +279,7 @@ fn add_labels(own: &mut [Entry]) {
 /// Returns the label that distinguishes a student's submissions. The label is truncated and sanitized, because it may
 /// come from a file name that the student chose.
 fn label(entry: &Entry) -> String {
-    let stem = stem(&entry.path);
+    let stem = stem(entry.file.as_ref());
     let label = match &entry.attempt {
         Some(Attempt::File(id) | Attempt::Answer { id, .. }) => id.clone(),
         Some(Attempt::At(time)) => Written::sortable(time).unwrap_or_else(|| time.clone()),

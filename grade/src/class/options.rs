@@ -26,7 +26,7 @@ pub(crate) struct Tables {
     #[arg(long)]
     pub(crate) times: Option<PathBuf>,
     /// The encoding, such as windows-1252 or gbk, of tables that are not UTF-8 and have no byte
-    /// order mark. Applies to --roster, --times and matches.csv.
+    /// order mark. Applies to --roster, --times, matches.csv and the submissions' file names.
     #[arg(long, value_parser = encoding)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) encoding: Option<&'static Encoding>,

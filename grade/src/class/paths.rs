@@ -8,13 +8,14 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::item::{Item, NOBODYS, file_name, stem};
 use super::platforms::Platform;
+use super::spelling::Spelling;
 use crate::files::archive::stream::without_ending;
 use crate::files::workspace::resolved;
 use crate::maps::grouped;
 
 /// Returns an `Item` for each path. If files in different folders have the same name, as `alice/lab.zip` and
 /// `bob/lab.zip` do, their items are named after the folders instead.
-pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
+pub(super) fn items(paths: &[PathBuf], spelling: &Spelling) -> Result<Vec<Item>> {
     let mut items = Vec::new();
     for path in paths {
         let absolute = path.metadata().and_then(|_| resolved(path));
@@ -22,13 +23,13 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
         if NOBODYS.contains(&&*file_name(&absolute)) {
             eprintln!("{}: skipped, because it is not a submission", absolute.display());
         } else {
-            items.push(Item::of(absolute));
+            items.push(spelling.item(absolute));
         }
     }
     let files = items.iter().filter(|item| item.path.is_file());
     let folders = grouped(files.map(|item| (item.name.clone(), item.folder().to_owned())));
     for item in &mut items {
-        let folder = stem(item.folder());
+        let folder = spelling.stem(item.folder());
         let is_of_one_student =
             matches!(Platform::marked_in(&folder), Some(Platform::Moodle | Platform::Brightspace));
         let is_twice = || folders[&item.name].iter().any(|other| other != item.folder());
@@ -75,7 +76,7 @@ pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
         }
         let first = by_name.entry(&item.name).or_insert(item);
         ensure!(
-            spelling(first.named()) == spelling(item.named()),
+            escaped(first.named()) == escaped(item.named()),
             "`{}` and `{}` both map to student `{}`; rename one, or move both into a folder named \
              after that student",
             first.show(),
@@ -88,7 +89,7 @@ pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
 
 /// Returns a path as a string without its archive extension. Non-ASCII bytes are escaped rather than decoded, because
 /// decoding could make two different paths equal.
-fn spelling(path: &Path) -> String {
+fn escaped(path: &Path) -> String {
     let path = path.as_os_str().as_encoded_bytes().escape_ascii().to_string();
     without_ending(&path).unwrap_or(&path).to_owned()
 }

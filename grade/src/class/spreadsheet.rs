@@ -56,6 +56,14 @@ pub(super) fn read(file: &Path, named: Option<&'static Encoding>) -> Result<Stri
     })
 }
 
+/// Returns the encodings that release 2027.5 and earlier may have chosen for a table or a file name.
+pub(super) fn legacy_encodings() -> impl Iterator<Item = &'static Encoding> {
+    const LABELS: &str = "gbk big5 sjis euc-kr euc-jp cp1252 cp1250 cp1251 cp1253 cp1254 cp1255 \
+                          cp1256 cp1257 cp1258 windows-874 latin2 latin4 iso-8859-13 cyrillic \
+                          arabic greek hebrew koi8-u cp866 utf-16le utf-16be";
+    LABELS.split(' ').filter_map(|label| Encoding::for_label(label.as_bytes()))
+}
+
 pub(super) fn decode(bytes: &[u8], named: Option<&'static Encoding>) -> Option<String> {
     // A platform's UTF-8 export may come with a table that staff have saved in the named encoding.
     let encoding = named.filter(|_| text::as_utf8(bytes).is_none()).unwrap_or(UTF_8);

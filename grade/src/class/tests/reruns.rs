@@ -390,6 +390,45 @@ fn stored_decisions_open_in_a_legacy_encoding_but_new_ones_need_its_name() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_file_name_in_a_legacy_encoding_keeps_its_recorded_spelling() {
+    use std::os::unix::ffi::OsStrExt as _;
+
+    use encoding_rs::{BIG5, GBK, WINDOWS_1250, WINDOWS_1251};
+
+    let course = Course::new();
+    let roster = "101,王伟|102,Ewa Koń|103,李娜";
+    let files = [("王伟的作业", GBK), ("102 Koń", WINDOWS_1250), ("作業三", BIG5)];
+    course.grade(roster, &files.map(|it| it.0));
+    course.decide(|file| match file {
+        "王伟的作业" => "101".into(),
+        "作業三" => "103".into(),
+        _ => "102".into(),
+    });
+    course.grade(roster, &files.map(|it| it.0));
+
+    // Earlier releases guessed an encoding for each name, and so left the same results for these files.
+    let run = |encoding| {
+        let paths = files.into_iter().chain([("103 Лаб", WINDOWS_1251)]).map(|(name, encoding)| {
+            let path = course.0.path().join(std::ffi::OsStr::from_bytes(&encoding.encode(name).0));
+            fs::write(path.with_extension("zip"), "").unwrap();
+            path.with_extension("zip")
+        });
+        let [roster, earlier] = ["roster.csv", "out"].map(|name| Some(course.0.path().join(name)));
+        let tables = Tables { roster, encoding, earlier, ..Tables::default() };
+        let paths: Vec<_> = paths.collect();
+        let class = Class::find(&paths, &tables, Layout::Class, &Labs::default()).unwrap();
+        class.entries.iter().map(|it| format!("{}={}", it.name, it.student)).collect::<Vec<_>>()
+    };
+    for (encoding, new) in [(None, "103 Ëàá="), (Some(WINDOWS_1251), "103 Лаб=")] {
+        let found = run(encoding);
+        for expected in ["王伟的作业=王伟", "102 Koń=Ewa Koń", "作業三=李娜", new] {
+            assert!(found.iter().any(|it| it.starts_with(expected)), "{expected}: {found:?}");
+        }
+    }
+}
+
+#[test]
 fn a_file_that_may_be_a_groups_can_gain_students_but_not_lose_its_uploader() {
     let waits = |later: &str| {
         let course = Course::new();
