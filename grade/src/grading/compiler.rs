@@ -75,7 +75,13 @@ impl Compiler {
         submitted: &[&str],
         stop: &AtomicBool,
     ) -> Result<Output> {
-        let output = self.cargo_once(arguments, root, submitted, stop)?;
+        let wall = Duration::from_secs(self.sandbox.cpu_seconds.saturating_mul(WALL_PER_CPU));
+        let run = || {
+            let mut command = self.command(root, submitted)?;
+            command.args(arguments).args(["--frozen", "--jobs=1"]);
+            output(command, root, wall, stop)
+        };
+        let output = run()?;
         if output.status.success() || !output.stdout.is_empty() {
             return Ok(output);
         }
@@ -85,16 +91,10 @@ impl Compiler {
         let why = excerpt(said.lines().next().unwrap_or_default());
         eprintln!("warning: retrying a build that failed before compiling anything: {why}");
         thread::sleep(Duration::from_secs(1));
-        self.cargo_once(arguments, root, submitted, stop)
+        run()
     }
 
-    fn cargo_once(
-        &self,
-        arguments: &[impl AsRef<OsStr>],
-        root: &Path,
-        submitted: &[&str],
-        stop: &AtomicBool,
-    ) -> Result<Output> {
+    fn command(&self, root: &Path, submitted: &[&str]) -> Result<Command> {
         let mut sandbox = self.sandbox.clone();
         sandbox.read.push(root.to_owned());
         // Cargo fails if it cannot read a config file in an ancestor folder. The staff workspace has such a file, for
@@ -106,14 +106,12 @@ impl Compiler {
             if self.barrier == Barrier::Landlock { &[] } else { &["--any-files"] };
         let mut command = sandbox.command_with(options, &which(&cargo::program())?)?;
         self.wrapper.apply(&mut command, root, submitted)?;
-        command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
         command.envs(VARIABLES.iter().filter_map(|name| Some((name, env::var_os(name)?))));
         // Redirect `HOME`. The real one is unreadable here, and a `.gitconfig` in it would make cargo fail on git
         // dependencies.
-        command.envs(homes()).env("HOME", root.join("target/tmp"));
+        command.envs(homes()).env("HOME", root.join("target/tmp")).current_dir(root);
         configure(&mut command, root);
-        let wall = Duration::from_secs(sandbox.cpu_seconds.saturating_mul(WALL_PER_CPU));
-        output(command, root, wall, stop)
+        Ok(command)
     }
 
     /// Checks that builds work in the sandbox. The trial builds a small library and a program that uses the library.

@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use lablearn::handout::Reader;
 use serde_json::{Value, json};
 
+use crate::class::grade::rounded;
 use crate::commands::run;
 use crate::files::lenient;
 use crate::files::workspace::Files;
@@ -107,10 +108,9 @@ fn print_parts(terms: &[Terms]) -> Vec<(String, f64)> {
     let points = |terms: &[Terms]| terms.iter().map(|terms| terms.points).sum::<f64>();
     let parts = terms.chunk_by(|a, b| a.about.part == b.about.part);
     let parts: Vec<_> = parts.map(|part| (part[0].about.part.clone(), points(part))).collect();
-    let shown = |points: f64| (points * 100.0).round() / 100.0;
     let list: Vec<_> =
-        parts.iter().map(|(part, points)| format!("{part} {}", shown(*points))).collect();
-    let (count, total) = (terms.len(), shown(points(terms)));
+        parts.iter().map(|(part, points)| format!("{part} {}", rounded(*points))).collect();
+    let (count, total) = (terms.len(), rounded(points(terms)));
     print(&format!("{count} tests, {total} points: {}\n", list.join(", ")));
     parts
 }
