@@ -76,10 +76,14 @@ impl Sheet {
     }
 
     /// Takes the grades from a grading run's roster as it is now, since staff may have downloaded a newer one.
-    pub(crate) fn refresh(&mut self, tables: &Tables) {
-        let file = tables.roster.as_deref().filter(|file| file.is_file());
-        let cells = file.and_then(|file| self.cells_in(&roster::read(file, tables).ok()?));
-        self.grades.extend(cells.unwrap_or_default());
+    pub(crate) fn refresh(&mut self, tables: &Tables) -> Result<()> {
+        let Some(file) = &tables.roster else { return Ok(()) };
+        ensure!(file.is_file(), "{} is missing", file.display());
+        let cells = self.cells_in(&roster::read(file, tables)?).unwrap_or_default();
+        let had_column = self.maximum.is_some();
+        ensure!(!had_column || !cells.is_empty(), "{} no longer has them", file.display());
+        self.grades.extend(cells);
+        Ok(())
     }
 
     /// Finds the grades on the platform that are not among the recalled scores, so that no export replaces them.

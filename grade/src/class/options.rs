@@ -110,7 +110,7 @@ impl Tables {
 pub(crate) struct Inputs {
     pub(crate) paths: Vec<PathBuf>,
     pub(crate) tables: Tables,
-    /// Covers the tables' cells, and the submissions' paths and sizes.
+    /// Covers the submissions' paths and sizes, and the tables' cells other than those that change with each download.
     pub(crate) checksum: String,
 }
 

@@ -244,10 +244,12 @@ impl Table {
     pub(super) fn ignored(&self) -> Vec<usize> {
         let has_values =
             |n: usize| self.rows.iter().any(|row| !["", "-"].contains(&&*row.cells[n]));
-        let is_used = |n: usize| {
-            self.columns.iter().any(|(_, known)| *known == n) || self.used.borrow().contains(&n)
-        };
+        let is_used = |n: usize| self.is_known(n) || self.used.borrow().contains(&n);
         (0..self.keys.len()).filter(|n| has_values(*n) && !is_used(*n)).collect()
+    }
+
+    pub(super) fn is_known(&self, position: usize) -> bool {
+        self.columns.iter().any(|(_, known)| *known == position)
     }
 
     pub(super) fn is_copy_of(&self, other: &Table) -> bool {

@@ -73,10 +73,6 @@ impl Fact {
         Fact { kind, subject: subject.to_owned(), detail: detail.to_owned() }
     }
 
-    pub(crate) fn for_student(&self) -> String {
-        format!("{}: {}", self.kind.title(), self.subject)
-    }
-
     pub(crate) fn for_staff(&self) -> String {
         match &*self.detail {
             "" => self.subject.clone(),

@@ -139,6 +139,47 @@ fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
 
 #[test]
 #[ignore = "make e2e"]
+fn an_assignments_tests_are_not_exported_without_their_penalty_under_another_title() {
+    let first = "[assignments.first]\nparts = ['3A', '3B']\n\
+        due = '2026-11-01 23:59 UTC'\npercent_per_day = 10";
+    let course = Course::new("withheld-title", &format!("{TERM}\n{first}"), 0);
+    course.hand_in("al_11_901_lab", PASS);
+    course.export_from_canvas(35, ["", ""]);
+    course.write("roster.csv", &course.read("roster.csv").replace("Lab", "Raft"));
+    for (out, flag) in [("labs", "--labs=3,4"), ("parts", "--tests=3A,3B")] {
+        let options = format!("--out={out} {flag} --roster=roster.csv --raw --assignment=Raft");
+        expect(&course.run(&options, 0), "only `grade term` exports them");
+        assert!(!course.0.join(out).join("canvas.csv").exists());
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_term_applies_decisions_with_a_newer_roster_and_warns_without_one() {
+    let course = Course::new("withheld-newer", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
+    course.hand_in("al", PASS);
+    course.hand_in("mystery", PASS);
+    course.export_from_canvas(35, ["", ""]);
+    course.run("--out=out --roster=roster.csv --assignment=lab", 1);
+    course.write("out/matches.csv", &course.read("out/matches.csv").replace(",\r", ",Bo\r"));
+    course.run_term(&[], 0);
+
+    let newer = "Student,ID,SIS Login ID,Lab (5),Quiz (6),Current Score\n\
+        Points Possible,,,35,5,(read only)\nAl,11,al,20,5,62.5\nBo,12,bo,35,4,97.5";
+    course.write("roster.csv", newer);
+    assert!(!course.run_term(&[], 0).contains("warning"));
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
+
+    course.run("--out=out --roster=roster.csv --assignment=lab", 0);
+    course.write("roster.csv", &newer.replace("Lab", "Raft"));
+    expect(&course.run_term(&[], 0), "roster.csv no longer has them");
+    fs::remove_file(course.0.join("roster.csv")).unwrap();
+    expect(&course.run_term(&[], 0), "may replace grades that were entered after this run");
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
+}
+
+#[test]
+#[ignore = "make e2e"]
 fn the_term_withholds_a_rejected_lab_that_an_older_gradebook_does_not_mention() {
     let course = Course::new("withheld-older", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
     let files = sources(&course.0.join("toy"), &["raft", "kvraft"]);

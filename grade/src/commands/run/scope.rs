@@ -73,10 +73,14 @@ impl Scope {
     }
 
     /// Returns `true` if only `grade term` may export the scores, because they lack the course's late penalties.
-    /// A column that is none of the course's assignments, such as a quiz, has no such penalties.
+    /// A named column for other tests than an assignment's, such as a quiz, has no such penalties.
     pub(super) fn is_for_term(&self) -> bool {
-        let has_deadlines = self.course.assignments.iter().any(|one| one.due.is_some());
-        self.assignment.is_some() || has_deadlines && !self.is_named
+        let is_selected = |one: &Assignment| match &self.tests[..] {
+            [] => one.tests.is_empty() && one.labs == self.choice.labs,
+            parts => one.parts == parts,
+        };
+        let mut due = self.course.assignments.iter().filter(|one| one.due.is_some());
+        self.assignment.is_some() || due.any(|one| !self.is_named || is_selected(one))
     }
 
     /// Returns a hint for staff about applying late penalties, if the course has assignments.

@@ -17,6 +17,9 @@ use crate::labs::Labs;
 use crate::outputs::results::GRADE;
 use crate::policy::course::{Assignment, Course};
 
+const STALE_GRADES: &str = "the export may replace grades that were entered after this run; \
+    to read them, download the roster again, or rerun `grade run` with the new one";
+
 /// The results of one grading run, read from its output folder.
 pub(super) struct Graded {
     pub(super) folder: PathBuf,
@@ -94,11 +97,9 @@ pub(super) fn assign(
             }
             // A grading run that was not made for an assignment may have exported its own scores.
             sheet.recall(&folder.join(&sheet.file))?;
-            if let Some(out) = out {
-                sheet.recall(&out.join(export_name(assignment, sheet)))?;
-            }
-            if let Some(inputs) = &inputs {
-                sheet.refresh(&inputs.tables);
+            out.map_or(Ok(()), |out| sheet.recall(&out.join(export_name(assignment, sheet))))?;
+            if let Some(Err(why)) = inputs.map(|inputs| sheet.refresh(&inputs.tables)) {
+                eprintln!("warning: {shown}: {STALE_GRADES}: {why:#}");
             }
             sheet.protect(&graded.book.unused);
         }
