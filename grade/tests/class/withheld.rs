@@ -286,6 +286,8 @@ fn gradescope_applies_the_late_policy_from_each_students_deadline() {
         course.read("results.json").parse().unwrap()
     };
     assert_eq!(results(25, 0)["score"], 24.5);
+    course.run("--out=out --metadata=metadata.json --junit=junit.xml", 0);
+    expect(&course.read("out/students.csv"), ",24.5,35,");
     expect(results(27, 0)["output"].as_str().unwrap(), "1 day late. That costs 3.5");
     assert!(results(28, 0)["score"].is_null());
     assert_eq!(results(20, 1)["extra_data"]["discard"], true);
