@@ -20,7 +20,7 @@ pub(crate) struct Tables {
     /// The class roster: a gradebook exported from the platform, or a CSV file with a `student`
     /// column and optional `alias`, `group`, `extra_days` and `due` columns.
     #[arg(long)]
-    pub(super) roster: Option<PathBuf>,
+    pub(crate) roster: Option<PathBuf>,
     /// Submission times: a platform export that includes them, or a CSV file with `submission` and
     /// `time` columns.
     #[arg(long)]
