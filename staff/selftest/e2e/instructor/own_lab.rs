@@ -31,10 +31,11 @@ impl Drop for Counter {
     }
 }
 
-/// Grades the staff's own solution.
+/// Grades a copy of the staff's own solution. In the whole clone, the stored archives might be other versions of the work.
 fn grade_lab_7(home: &Folder) -> Output {
     home.join("staff").ok("cargo metadata --format-version 1 > /dev/null"); // updates the lock file
-    home.ok(&format!("rm -rf graded7 && {GRADE} staff --labs 7 --out graded7"))
+    home.ok("rm -rf graded7 own7 && mkdir own7 && cp -r staff/counter own7");
+    home.ok(&format!("{GRADE} own7 --labs 7 --out graded7"))
 }
 
 #[test]
