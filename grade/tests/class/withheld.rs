@@ -146,7 +146,12 @@ fn an_assignments_tests_are_not_exported_without_their_penalty_under_another_tit
     course.hand_in("al_11_901_lab", PASS);
     course.export_from_canvas(35, ["", ""]);
     course.write("roster.csv", &course.read("roster.csv").replace("Lab", "Raft"));
-    for (out, flag) in [("labs", "--labs=3,4"), ("parts", "--tests=3A,3B")] {
+    for (out, flag) in [
+        ("labs", "--labs=3,4"),
+        ("parts", "--tests=3A,3B"),
+        ("labs-reversed", "--labs=4,3"),
+        ("parts-reversed", "--tests=3B,3A"),
+    ] {
         let options = format!("--out={out} {flag} --roster=roster.csv --raw --assignment=Raft");
         expect(&course.run(&options, 0), "only `grade term` exports them");
         assert!(!course.0.join(out).join("canvas.csv").exists());

@@ -1,5 +1,6 @@
 //! Determines what a grading run covers: either a course assignment, or the labs and tests selected by flags.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
@@ -75,9 +76,10 @@ impl Scope {
     /// Returns `true` if only `grade term` may export the scores, because they lack the course's late penalties.
     /// A named column for other tests than an assignment's, such as a quiz, has no such penalties.
     pub(super) fn is_for_term(&self) -> bool {
+        let is_same = |a: &[String], b: &[String]| BTreeSet::from_iter(a) == BTreeSet::from_iter(b);
         let is_selected = |one: &Assignment| match &self.tests[..] {
-            [] => one.tests.is_empty() && one.labs == self.choice.labs,
-            parts => one.parts == parts,
+            [] => one.tests.is_empty() && is_same(&one.labs, &self.choice.labs),
+            parts => is_same(&one.parts, parts),
         };
         let mut due = self.course.assignments.iter().filter(|one| one.due.is_some());
         self.assignment.is_some() || due.any(|one| !self.is_named || is_selected(one))
