@@ -27,16 +27,18 @@ pub(crate) enum When {
 }
 
 /// What code may rely on. All volumes of a run share this.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Guarantees {
     pub(crate) names: Rule,
+    /// Called when a power loss undoes a change of a name.
+    pub(crate) on_lost_name: Option<Arc<dyn Fn() + Send + Sync>>,
     /// The number of bytes that are written atomically.
     pub(crate) sector: u64,
 }
 
 impl Default for Guarantees {
     fn default() -> Guarantees {
-        Guarantees { names: Rule::default(), sector: 1 }
+        Guarantees { names: Rule::default(), on_lost_name: None, sector: 1 }
     }
 }
 
@@ -134,9 +136,12 @@ impl Disk {
 
     /// Forgets some of what is not synced, and describes each loss.
     pub(crate) fn lose_power(&self, may_tear: &dyn Fn(&str) -> bool) -> Vec<String> {
-        let Guarantees { names, sector } = *self.guarantees.lock();
+        let Guarantees { names, on_lost_name, sector } = self.guarantees.lock().clone();
         let (mut tree, rngs) = (self.tree.lock(), &mut *self.rngs.lock());
         let mut losses = tree.journal.lose_power(names, &mut rngs.power_losses);
+        if let Some(on_lost_name) = on_lost_name.filter(|_| !losses.is_empty()) {
+            on_lost_name();
+        }
         tree.forget_changes();
         for (path, file) in tree.files() {
             let power = PowerLoss {

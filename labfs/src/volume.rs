@@ -112,6 +112,13 @@ fn mounts() -> Arc<Mounts> {
     sim::local().expect("no simulation is running: a volume is used in a run only")
 }
 
+fn set_rule(names: Rule, on_lost_name: Option<Arc<dyn Fn() + Send + Sync>>) {
+    let mounts = mounts();
+    let mut guarantees = mounts.guarantees.lock();
+    guarantees.names = names;
+    guarantees.on_lost_name = on_lost_name;
+}
+
 impl Volume {
     /// Returns the volume of the named node. The node does not have to exist yet.
     ///
@@ -142,8 +149,8 @@ impl Volume {
     /// Enables strict mode on every volume in this run: a directory entry is durable only after its
     /// own directory is synced.
     ///
-    /// Call this at the start of a test, unless the code under test is allowed to rely on ext4's
-    /// behaviour. See [what a power loss leaves](crate#what-a-power-loss-leaves).
+    /// `raftlab::test::scenario` starts every run in this mode. See [what a power loss
+    /// leaves](crate#what-a-power-loss-leaves).
     ///
     /// # Panics
     ///
@@ -151,7 +158,30 @@ impl Volume {
     #[track_caller]
     pub fn require_directory_syncs() {
         labrt::harness_only!("Volume::require_directory_syncs");
-        mounts().guarantees.lock().names = Rule::Strict;
+        set_rule(Rule::Strict, None);
+    }
+
+    /// Enables strict mode until the test itself chooses a mode. Until then, a power loss that undoes a directory
+    /// change calls `on_loss`, which must not use files.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn require_directory_syncs_by_default(on_loss: impl Fn() + Send + Sync + 'static) {
+        labrt::harness_only!("Volume::require_directory_syncs_by_default");
+        set_rule(Rule::Strict, Some(Arc::new(on_loss)));
+    }
+
+    /// Disables [strict mode](Self::require_directory_syncs) on every volume in this run.
+    ///
+    /// Call this at the start of a test if your design relies on ext4's behaviour: directory changes
+    /// become durable in order, and syncing a new file also makes its creation durable.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a run.
+    #[track_caller]
+    pub fn assume_ext4_directories() {
+        labrt::harness_only!("Volume::assume_ext4_directories");
+        set_rule(Rule::Lenient, None);
     }
 
     /// Makes sector writes atomic on every volume in this run.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use self::StallPoints::{BothSides, Everywhere};
+use self::StallPoints::{BothSides, Everywhere, Preemptions};
 use crate::kernel::{self, Kernel, Key, Stalls};
 use crate::mode::{Mode, mode};
 use crate::sim::TaskInfo;
@@ -23,6 +23,8 @@ pub struct Stall {
     pub length: Duration,
     pub place: StallPlace,
     pub holds_a_lock: bool,
+    /// The smallest set of points that has this stall.
+    pub points: StallPoints,
 }
 
 /// Where a task stalls.
@@ -148,13 +150,17 @@ fn draw(points: StallPoints, place: StallPlace) {
     if mode() == Mode::Simulated
         && let Some(micros) = kernel::with(|kernel| kernel.draw_extra_stall(points))
     {
-        offer(micros, Some(place), None);
+        offer_at(points, micros, Some(place), None);
     }
 }
 
 /// Stalls the running task, unless the hook vetoes it. `place` is `None` after an unlock, and `mutex` is then the mutex.
 #[cold]
 pub(crate) fn offer(micros: u32, place: Option<StallPlace>, mutex: Option<Key>) {
+    offer_at(Preemptions, micros, place, mutex);
+}
+
+fn offer_at(points: StallPoints, micros: u32, place: Option<StallPlace>, mutex: Option<Key>) {
     if dying::is_unwinding() {
         return;
     }
@@ -164,7 +170,7 @@ pub(crate) fn offer(micros: u32, place: Option<StallPlace>, mutex: Option<Key>) 
         let unlock = kernel.task(slot).released.map(StallPlace::AfterUnlock);
         let place = place.or(unlock)?;
         let holds_a_lock = kernel.holds_a_lock(slot);
-        let stall = Stall { task: kernel.task_info(slot), length, place, holds_a_lock };
+        let stall = Stall { task: kernel.task_info(slot), length, place, holds_a_lock, points };
         Some((Arc::clone(&kernel.stalls.as_ref()?.happens), stall))
     });
     if let Some((happens, stall)) = offered

@@ -1,12 +1,16 @@
 //! Failures can be expected and counted, and their reports show the labels of packets.
 
-use std::env;
-use std::process::Command;
+mod common;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raftlab::codec;
 use raftlab::net::{Labelled, Rpc, Service};
 use raftlab::rand::RngExt as _;
-use raftlab::test::{Failure, World, scenario, start};
+use raftlab::test::{Failure, Test, World, scenario, start};
+
+use self::common::run;
 
 fn toss(world: &World) {
     if world.rng("coin").random() {
@@ -32,6 +36,52 @@ fn a_pass_is_not_the_expected_failure() {
 #[should_panic = "with `tails`, such as LAB_SEED=0x"]
 fn another_failure_is_not_the_expected_one() {
     scenario("a coin").expect_failure("heads", toss);
+}
+
+#[test]
+fn more_than_ten_seeds_run_while_they_are_cheap() {
+    fn seeds(test: Test, steps: u64) -> u64 {
+        let count = Arc::new(AtomicU64::new(0));
+        let runs = Arc::clone(&count);
+        test.run(move |_| {
+            runs.fetch_add(1, Relaxed);
+            (0..steps).for_each(|_| raftlab::thread::yield_now());
+        });
+        count.load(Relaxed)
+    }
+    let test = scenario("seeds");
+    assert_eq!([0, 20_000, 100_000].map(|steps| seeds(test, steps)), [100, 25, 10]);
+    assert_eq!(seeds(test.default_runs(10), 0), 10);
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn rarely() {
+    scenario("a rare bug").run(|world| assert!(!world.rng("die").random_ratio(1, 40)));
+}
+
+#[test]
+fn a_failure_after_the_tenth_seed_names_the_opt_out() {
+    let (passes, report) = run("rarely", &[]);
+    assert!(!passes && report.contains("`default_runs(10)`"), "{report}");
+    assert!(run("rarely", &[("LAB_RUNS", "10")]).0);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "not every system can seed std's hash keys")]
+#[expect(clippy::disallowed_types, reason = "its order is under test")]
+fn the_seed_decides_the_order_of_a_hash_table() {
+    fn failing_seeds(test: Test) -> Vec<raftlab::test::Seed> {
+        let tally = test.count_failures(|_| {
+            if std::collections::HashSet::from([1, 2]).into_iter().next() == Some(2) {
+                Failure::safety("out of order").raise();
+            }
+        });
+        tally.failed.iter().map(|failed| failed.seed).collect()
+    }
+    let (seeded, random) = (scenario("order"), scenario("order").without_seeded_hashers());
+    assert_eq!(failing_seeds(seeded), failing_seeds(seeded));
+    assert_ne!(failing_seeds(random), failing_seeds(random));
 }
 
 #[test]
@@ -66,11 +116,7 @@ fn with_a_packet() {
 fn a_label_is_reported_but_not_sent() {
     assert_eq!(codec::to_bytes(&Labelled::new("seven", 7)), codec::to_bytes(&7));
 
-    let output = Command::new(env::current_exe().unwrap())
-        .args(["--ignored", "with_a_packet"])
-        .output()
-        .unwrap();
-    let printed = String::from_utf8(output.stdout).unwrap();
+    let (_, printed) = run("with_a_packet", &[]);
     assert!(printed.contains("{ping 7:[2 1 255]}"), "{printed}");
     assert!(printed.contains("got [2, 1, 255]"), "{printed}");
 }
@@ -108,9 +154,7 @@ fn with_a_flood() {
 
 #[test]
 fn only_the_start_of_a_loop_that_never_waits_is_recorded() {
-    let mut test = Command::new(env::current_exe().unwrap());
-    let output = test.args(["--ignored", "with_a_flood"]).output().unwrap();
-    let printed = String::from_utf8(output.stdout).unwrap();
+    let (_, printed) = run("with_a_flood", &[]);
     assert!(printed.contains("at least 10000 Gossip"), "{printed}");
     assert!(!printed.contains("log lines"), "{printed}");
 }

@@ -1,13 +1,18 @@
-//! A crash just before a save exposes a server that announces a number before it has saved it.
+//! By default, a scenario finds a send before a save, and a missing directory sync. The report names the opt-out.
+
+mod common;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raftlab::boot::SnapshotWrite;
 use raftlab::codec::{from_bytes, to_bytes};
+use raftlab::fs::{self, File, Volume};
 use raftlab::net::{Rpc, Service};
-use raftlab::test::{ServerId, World, scenario, start_with_env};
+use raftlab::test::{Group, ServerId, World, lose_power, scenario, start, start_with_env};
 use raftlab::{sync::Mutex, thread, time::Duration};
+
+use self::common::run;
 
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Number(u64);
@@ -17,7 +22,7 @@ impl Rpc for Number {
     type Reply = ();
 }
 
-fn announce(world: &World, saves_first: bool) {
+fn announce<G>(world: &World, saves_first: bool, crash: fn(&Group, f64) -> G) {
     let all = Arc::new(Mutex::new(BTreeSet::new()));
     let heard = Arc::clone(&all);
     let servers = start_with_env(world, 2, move |env| {
@@ -37,13 +42,70 @@ fn announce(world: &World, saves_first: bool) {
         let heard = Arc::clone(&heard);
         Service::new().on(move |Number(n)| assert!(heard.lock().insert(n), "a number is reused"))
     });
-    let _crashes = servers.crash_before_saves(0.2);
+    let _crashes = crash(&servers, 0.2);
     world.sleep(Duration::from_millis(300));
     assert!(all.lock().len() > 30, "a lost save is never retried successfully");
 }
 
 #[test]
 fn only_a_server_that_sends_first_fails() {
-    scenario("sends first").expect_failure("a number is reused", |world| announce(world, false));
-    scenario("saves first").run(|world| announce(world, true));
+    for crash in [Group::crash_at_saves, Group::crash_before_saves] {
+        scenario("sends first")
+            .expect_failure("a number is reused", move |world| announce(world, false, crash));
+        scenario("saves first").run(move |world| announce(world, true, crash));
+    }
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn sends_first() {
+    scenario("sends first").run(|world| announce(world, false, Group::crash_at_saves));
+}
+
+fn create_a_file(world: &World) {
+    let servers = start(world, 1, |_, _| {
+        Service::new().on(|Number(n)| {
+            assert!((0..n).all(|n| fs::metadata(n.to_string()).is_ok()), "a file is lost");
+            File::create(n.to_string()).and_then(|file| file.sync_all()).expect("no disk faults");
+        })
+    });
+    let server = world.client().end("S0");
+    for n in 0..10 {
+        assert_eq!(server.call(&Number(n)), Ok(()));
+        lose_power(&servers, ServerId(0));
+    }
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn syncs_no_directory() {
+    scenario("no directory sync").run(create_a_file);
+}
+
+#[test]
+fn a_failure_names_its_opt_out_and_only_that() {
+    let (after_saves, ext4) = ("`crash_after_saves`", "`Volume::assume_ext4_directories()`");
+    let (_, report) = run("sends_first", &[]);
+    assert!(report.contains(after_saves) && !report.contains(ext4), "{report}");
+    let (_, report) = run("syncs_no_directory", &[]);
+    assert!(report.contains(ext4) && !report.contains(after_saves), "{report}");
+
+    scenario("after saves").run(|world| announce(world, false, Group::crash_after_saves));
+    scenario("ext4").run(|world| {
+        Volume::assume_ext4_directories();
+        create_a_file(world);
+    });
+}
+
+#[test]
+fn a_replay_file_of_an_earlier_release_keeps_its_rules() {
+    let file = format!("{}/saves.replay", env!("CARGO_TARGET_TMPDIR"));
+    for test in ["sends_first", "syncs_no_directory"] {
+        for version in [2, 6, 7] {
+            let text = format!("version {version}\ntest {test}\nseed 1\nfault all\ncommand all");
+            std::fs::write(&file, text).unwrap();
+            let (passes, printed) = run(test, &[("LAB_REPLAY", &file)]);
+            assert_eq!(passes, version < 7, "{printed}");
+        }
+    }
 }

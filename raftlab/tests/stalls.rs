@@ -1,15 +1,18 @@
 //! Stalls expose races between handlers. They are reported and replayed, and slow a server down only a little.
 
-use std::env;
-use std::process::Command;
+mod common;
+
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 use raftlab::net::{Rpc, Service};
 use raftlab::sync::{Condvar, Mutex, RwLock};
 use raftlab::test::{ServerId, World, scenario, start, start_with_env};
 use raftlab::time::{Duration, Instant};
 use raftlab::{channel, thread};
+
+use self::common::run;
 
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Next;
@@ -135,8 +138,6 @@ fn race(first: impl FnOnce() + Send, second: impl FnOnce() + Send) {
 fn a_task_can_stall_on_both_sides_of_what_others_observe() {
     for (number, bug) in NARROW_RACES.into_iter().enumerate() {
         let test = scenario("a narrow race").default_runs(1000);
-        // These two need a stall where a channel is closed, or in `is_empty`.
-        let test = if [2, 5].contains(&number) { test.with_stalls_everywhere() } else { test };
         let tally = test.count_failures(move |world| world.client().begin(bug).wait());
         assert!(tally.failed.len() >= 5, "race {number}: {tally}");
     }
@@ -144,7 +145,7 @@ fn a_task_can_stall_on_both_sides_of_what_others_observe() {
 
 /// Virtual time advances whenever a task loses its core, so equal readings prove that these calls are safe under a `std` lock.
 #[test]
-fn a_call_that_cannot_switch_tasks_does_not_stall() {
+fn stalls_can_be_limited_to_calls_that_switch_tasks() {
     #[derive(serde::Serialize, serde::Deserialize)]
     struct Ping;
 
@@ -153,7 +154,7 @@ fn a_call_that_cannot_switch_tasks_does_not_stall() {
         type Reply = ();
     }
 
-    scenario("no switch").default_runs(200).run(|world| {
+    scenario("no switch").stall_only_at_switches().default_runs(200).run(|world| {
         let _servers = start_with_env(world, 1, |env| {
             thread::spawn(move || {
                 let (task, lock) = (thread::spawn(|| ()), Mutex::new(()));
@@ -173,6 +174,93 @@ fn a_call_that_cannot_switch_tasks_does_not_stall() {
         });
         world.sleep(Duration::from_millis(50));
     });
+}
+
+/// Two tasks call `work` at about the same time, and pass it a call that does not wait.
+fn in_two_tasks(world: &World, work: impl Fn(&dyn Fn()) + Send + Sync + 'static) {
+    let task = move || {
+        for _ in 0..50 {
+            thread::sleep(Duration::from_micros(200));
+            work(&|| _ = channel::never::<()>().len());
+        }
+    };
+    world.client().begin(move || race(&task, &task)).wait();
+}
+
+fn use_a_buffer(call: &dyn Fn()) {
+    thread_local!(static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
+    BUFFER.with_borrow_mut(|_| call());
+}
+
+#[test]
+fn a_thread_local_buffer_is_not_a_race() {
+    scenario("a buffer").run(|world| in_two_tasks(world, use_a_buffer));
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn racy_with_a_buffer() {
+    scenario("a buffer and a race").run(|world| {
+        let last = AtomicU64::new(0);
+        in_two_tasks(world, move |call| {
+            let token = last.load(SeqCst) + 1;
+            use_a_buffer(call);
+            assert!(last.swap(token, SeqCst) < token, "{TWICE}");
+        });
+    });
+}
+
+#[test]
+fn a_thread_local_buffer_does_not_hide_a_race() {
+    let (_, report) = run("racy_with_a_buffer", &[("LAB_SHRINK", "60")]);
+    let (passes, replayed) =
+        run("racy_with_a_buffer", &[("LAB_REPLAY", word_after(&report, "LAB_REPLAY="))]);
+    assert!(!passes, "{replayed}");
+    for printed in [report, replayed] {
+        let (_, observed) = printed.split_once(" observed ").unwrap();
+        assert!(observed.contains(TWICE) && !printed.contains("a different run"), "{printed}");
+    }
+}
+
+#[test]
+fn a_checker_in_a_thread_local_still_fails_every_seed() {
+    thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
+    let tally = scenario("a shared checker").default_runs(10).count_failures(|world| {
+        in_two_tasks(world, |call| {
+            call();
+            assert!(CALLS.replace(CALLS.get() + 1) < 90);
+        });
+    });
+    assert_eq!(tally.failed.len(), 10, "{tally}");
+}
+
+fn hold_a_std_lock(world: &World) {
+    #[expect(clippy::disallowed_types, reason = "the simulator cannot see this lock")]
+    let lock = std::sync::Mutex::new(());
+    in_two_tasks(world, move |call| {
+        let _held = lock.lock();
+        call();
+    });
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn with_a_std_lock() {
+    scenario("a std lock").run(hold_a_std_lock);
+}
+
+#[test]
+fn a_stall_under_a_std_lock_is_reported_with_its_opt_out() {
+    let (_, report) = run("with_a_std_lock", &[]);
+    assert!(report.contains("The last such stall was on C0: task"), "{report}");
+    assert!(report.contains("`stall_only_at_switches()`"), "{report}");
+    scenario("a std lock").stall_only_at_switches().run(hold_a_std_lock);
+}
+
+#[test]
+#[should_panic = "`stall_only_at_switches()`"]
+fn a_stall_under_a_std_lock_is_not_counted_as_a_bug() {
+    let _ = scenario("a std lock").count_failures(hold_a_std_lock);
 }
 
 #[test]
@@ -234,15 +322,6 @@ fn wrong_without_a_race() {
         tokens(world, no_gap);
         panic!("wrong on every seed");
     });
-}
-
-/// Runs one of the ignored tests, and returns whether it passed, and its output with single spaces.
-fn run(test: &str, variables: &[(&str, &str)]) -> (bool, String) {
-    let mut command = Command::new(env::current_exe().expect("this program"));
-    command.args([test, "--exact", "--ignored"]).envs(variables.iter().copied());
-    let output = command.output().expect("it starts");
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    (output.status.success(), printed.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 fn word_after<'a>(text: &'a str, label: &str) -> &'a str {

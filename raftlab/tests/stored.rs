@@ -1,14 +1,18 @@
 //! Released replay files with disk faults or stalls still reproduce their failures. See `staff/stored`.
 
+mod common;
+
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use raftlab::boot::SnapshotWrite;
 use raftlab::fs::{self, File, OpenOptions};
 use raftlab::net::Service;
-use raftlab::test::{DiskFault, ServerId, lose_power, scenario, set_disk_fault, start};
+use raftlab::test::{
+    DiskFault, ServerId, lose_power, scenario, set_disk_fault, start, start_with_env,
+};
 use raftlab::time::{Duration, Instant};
 use raftlab::{sync::Mutex, thread};
 
@@ -27,6 +31,8 @@ const FAILURE: &str = "the server has noticed every fault";
 const TORN: &str = "a truncation left zeros in the file";
 
 const STALLED: &str = "taking a lock took time";
+
+const STRICT: &str = "a save, a name and some time were lost";
 
 /// Uses the disk in each way that a fault can hit. Returns `true` if all data is as it should be.
 fn check_disk() -> io::Result<bool> {
@@ -140,12 +146,44 @@ fn a_stall_after_a_receive() {
     });
 }
 
+/// Its failure needs each of the stricter defaults that version 7 added.
 #[test]
-fn stored_replay_files_reproduce_their_stalls() -> io::Result<()> {
+#[ignore = "it fails on purpose, on some seeds"]
+fn every_strict_default() {
+    scenario("every strict default").run(|world| {
+        let server = start_with_env(world, 1, |env| {
+            thread::spawn(move || {
+                thread::sleep(Duration::from_millis(1));
+                if !fs::exists("tried")? {
+                    File::create("tried")?.sync_all()?;
+                    env.persister.save(vec![1], SnapshotWrite::Keep);
+                }
+                io::Result::Ok(())
+            });
+            Service::new()
+        });
+        let _crashes = server.crash_at_saves(1.0);
+        world.sleep(Duration::from_millis(100));
+        let is_save_lost = server.persister(ServerId(0)).raft_state_size() == 0;
+        lose_power(&server, ServerId(0));
+        let is_name_lost = fs::Volume::of("S0").peek("tried").is_err();
+        let task = world.client().begin(|| {
+            let (lock, began) = (Mutex::new(()), Instant::now());
+            (0..100).for_each(|_| assert!(!lock.is_locked()));
+            began.elapsed()
+        });
+        let has_stalled = task.wait() > Duration::from_micros(20);
+        assert!(!(is_save_lost && is_name_lost && has_stalled), "{STRICT}");
+    });
+}
+
+#[test]
+fn stored_replay_files_reproduce_their_stalls() {
     let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored"));
-    expect_failure("a_stalled_task", &stored.join("stalls-4.replay"), STALLED)?;
-    expect_failure("a_stall_after_a_receive", &stored.join("stalls-6.replay"), STALLED)?;
-    expect_failure("a_stall_after_a_read", &stored.join("stalls-5.replay"), STALLED)
+    expect_failure("a_stalled_task", &stored.join("stalls-4.replay"), STALLED);
+    expect_failure("a_stall_after_a_receive", &stored.join("stalls-6.replay"), STALLED);
+    expect_failure("a_stall_after_a_read", &stored.join("stalls-5.replay"), STALLED);
+    expect_failure("every_strict_default", &stored.join("stalls-7.replay"), STRICT);
 }
 
 #[test]
@@ -164,17 +202,14 @@ fn expect_failures(test: &str, name: &str, failure: &str) -> io::Result<()> {
     let files = releases.flatten().map(|release| release.path().join("disks").join(name));
     let files: Vec<_> = files.filter(|file| file.exists()).collect();
     assert!(!files.is_empty(), "no release has {name}");
-    files.iter().try_for_each(|file| expect_failure(test, file, failure))
+    for file in files {
+        expect_failure(test, &file, failure);
+    }
+    Ok(())
 }
 
-fn expect_failure(test: &str, file: &Path, failure: &str) -> io::Result<()> {
-    let output = Command::new(std::env::current_exe()?)
-        .args([test, "--exact", "--ignored"])
-        .env("LAB_REPLAY", file)
-        .output()?;
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(!output.status.success() && printed.contains(failure), "{}: {printed}", file.display());
+fn expect_failure(test: &str, file: &Path, failure: &str) {
+    let (passes, printed) = common::run(test, &[("LAB_REPLAY", &file.to_string_lossy())]);
+    assert!(!passes && printed.contains(failure), "{}: {printed}", file.display());
     assert!(!printed.contains("no longer matches"), "{}: {printed}", file.display());
-    Ok(())
 }

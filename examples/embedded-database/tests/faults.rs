@@ -2,7 +2,6 @@
 
 use embedded_database::Request::{self, Get, Put};
 use embedded_database::Syncing;
-use raftlab::fs::Volume;
 use raftlab::rand::RngExt as _;
 use raftlab::test::DiskFault::{
     self, FailedSync, Full, Garbage, ReadError, ShortRead, ShortWrite, WriteError,
@@ -84,7 +83,6 @@ impl Model for Registers {
 }
 
 fn run_scenario(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
-    Volume::require_directory_syncs();
     let server = start(world, 1, move |_, _| embedded_database::start(syncing));
     for &(fault, probability) in faults {
         set_disk_fault(&server, S0, fault, probability);

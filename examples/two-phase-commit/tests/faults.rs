@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use raftlab::fs::Volume;
 use raftlab::rand::RngExt as _;
 use raftlab::test::{
     Conditions, History, Model, ServerId, UNRELIABLE, World, lose_power, scenario, start,
@@ -51,7 +50,6 @@ impl Model for OneOutcome {
 }
 
 fn run_scenario(world: &World, coordinator_saves: bool) {
-    Volume::require_directory_syncs();
     let servers = start(world, 3, move |me, peers| {
         two_phase_commit::start(peers, coordinator_saves || me != 0)
     });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use labrt::sim::StallPoints;
 use labrt::time::Duration;
-use labworld::{Measures, Premise};
+use labworld::{Measures, Premise, World};
 
 use crate::kit::Kit;
 use crate::method::{HuntTarget, Limits, Method};
@@ -18,7 +18,7 @@ pub type Estimate = fn(Duration, &Arc<Measures>) -> Option<Duration>;
 ///
 /// Create a test with [`new`](Self::new), chain any options, and pass a *scenario* to [`run`](Self::run). The scenario
 /// is a closure that starts servers, injects faults and checks the results. It is called for each seed with a fresh
-/// [`World`](labworld::World). To check that a scenario catches a known bug, use
+/// [`World`]. To check that a scenario catches a known bug, use
 /// [`expect_failure`](Self::expect_failure) instead of `run`.
 ///
 /// A failure can only be reproduced and shrunk if the seed determines the whole run. The scenario and the code under
@@ -58,6 +58,8 @@ pub struct Test {
     pub(crate) seeds_std_hashers: bool,
     pub(crate) has_stalls: bool,
     pub(crate) stall_points: StallPoints,
+    /// Switches a new world to the library's stricter defaults. `None` in other tests.
+    pub(crate) make_strict: Option<fn(&World)>,
     pub(crate) max_calls: Option<u32>,
     pub(crate) max_steps: Option<u64>,
     pub(crate) method: Method,
@@ -92,6 +94,7 @@ impl Test {
             seeds_std_hashers: false,
             has_stalls: false,
             stall_points: StallPoints::BothSides,
+            make_strict: None,
             max_calls: None,
             max_steps: None,
             method: Method::Seeds,
@@ -116,7 +119,8 @@ impl Test {
         Test { max_steps: Some(steps), ..self }
     }
 
-    /// Sets the number of seeds to run. `LAB_RUNS` and `LAB_SEED` override it.
+    /// Sets the number of seeds to run. `LAB_RUNS` and `LAB_SEED` override it. The default is ten, but
+    /// `raftlab::test::scenario` goes on to as many as 100 while they are cheap.
     pub const fn default_runs(self, runs: u64) -> Test {
         Test { default_runs: Some(runs), ..self }
     }
@@ -150,25 +154,44 @@ impl Test {
 
     /// Lets the seed decide the iteration order of std's `HashMap` and `HashSet` during each run, including in your
     /// dependencies. This does not work on every system: see [`seed_std_hashers`](labrt::sim::seed_std_hashers). The
-    /// labs' tests always do this.
+    /// labs' tests and `raftlab::test::scenario` do this by default.
     pub const fn seed_std_hashers(self) -> Test {
         Test { seeds_std_hashers: true, ..self }
+    }
+
+    /// Leaves the iteration order of std's hash tables random, so a seed may no longer reproduce its run. Has no effect
+    /// in a lab.
+    pub const fn without_seeded_hashers(self) -> Test {
+        Test { seeds_std_hashers: false, ..self }
     }
 
     /// Lets the seed *stall* any task but the scenario's own: take it off its core for up to a millisecond, before or after
     /// any call that can switch tasks. Messages and timers can then get between two of the task's steps.
     ///
     /// In any period, the stalls that begin on one node add up to at most a millisecond plus a tenth of that period.
-    /// A quarter of the seeds have none. `raftlab::test::scenario` turns stalls on, and [`new`](Self::new) does not.
+    /// A quarter of the seeds have none. Stalls are off in a test made with [`new`](Self::new).
     pub const fn with_stalls(self) -> Test {
         Test { has_stalls: true, ..self }
     }
 
     /// Like [`with_stalls`](Self::with_stalls), but a task can also stall in calls that never switch tasks otherwise: a
-    /// one-way send, closing a channel, using a `Persister`, `len`, `is_locked` and `is_finished`. Code that holds a `std`
-    /// lock during such a call may then hang.
+    /// one-way send, closing a channel, using a `Persister`, `len`, `is_locked` and `is_finished`. This is the default in
+    /// `raftlab::test::scenario`.
     pub const fn with_stalls_everywhere(self) -> Test {
         Test { stall_points: StallPoints::Everywhere, ..self.with_stalls() }
+    }
+
+    /// Limits [stalls](Self::with_stalls_everywhere) to the calls that can switch tasks anyway. Use this for code that
+    /// holds a `std` lock during one of the others, such as a one-way send.
+    pub const fn stall_only_at_switches(self) -> Test {
+        Test { stall_points: StallPoints::BothSides, ..self }
+    }
+
+    /// Turns on every check, as `raftlab::test::scenario` does. `make_strict` turns on those that belong to a run's
+    /// world, such as its file system's rules. It is skipped for replay files that predate them.
+    #[doc(hidden)]
+    pub const fn strict(self, make_strict: fn(&World)) -> Test {
+        Test { make_strict: Some(make_strict), ..self.with_stalls_everywhere().seed_std_hashers() }
     }
 
     /// Turns [stalls](Self::with_stalls) off. Use this for a scenario that depends on sub-millisecond timing.

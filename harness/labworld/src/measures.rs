@@ -41,6 +41,9 @@ pub struct Measures {
     /// A description of the environment (such as the network conditions) that was generated from the seed. `None` if
     /// the test does not generate one.
     pub environment: Mutex<Option<String>>,
+    /// Describes the latest stall in a call that never switches tasks otherwise.
+    #[doc(hidden)]
+    pub nonblocking_stall: Mutex<Option<String>>,
     /// The entries of `notes` that are printed even if the run passes.
     noted: Mutex<Vec<Note>>,
     counts: Mutex<BTreeMap<String, u64>>,
@@ -71,6 +74,7 @@ impl Measures {
         self.noted.lock().clear();
         self.budgets.lock().clear();
         *self.environment.lock() = None;
+        *self.nonblocking_stall.lock() = None;
         self.counts.lock().clear();
         self.counters.lock().clear();
         self.witnessed.lock().clear();
@@ -123,6 +127,15 @@ impl Measures {
         if !noted.contains(&note) {
             self.notes.lock().push(note.to_string());
             noted.push(note);
+        }
+    }
+
+    /// Adds a note that is printed only if the run fails. Duplicates are ignored.
+    #[doc(hidden)]
+    pub fn note_on_failure(&self, text: &str) {
+        let mut notes = self.notes.lock();
+        if !notes.iter().any(|note| note == text) {
+            notes.push(text.to_owned());
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use labrecord::model::{Run, micros};
 use labrecord::words::STALLS;
 use labrt::place::file_line;
-use labrt::sim::{self, Stall, StallPlace};
+use labrt::sim::{self, Stall, StallPlace, StallPoints};
 use labrt::time::{self, Duration};
 use parking_lot::Mutex;
 
@@ -28,6 +28,7 @@ impl World {
     pub fn stall_tasks(&self) {
         let (choices, recording) = (Arc::clone(self.choices()), self.shared.recording.clone());
         let holders: Arc<LockHolders> = self.singleton(Arc::default);
+        let measures = Arc::clone(self.measures());
         sim::stall_tasks(move |stall| {
             // The tester's own tasks inject faults at exact moments.
             let happens =
@@ -37,6 +38,9 @@ impl World {
                 if let Some(recording) = &recording {
                     draw(recording, stall);
                 }
+            }
+            if happens && stall.points == StallPoints::Everywhere {
+                *measures.nonblocking_stall.lock() = Some(describe(stall));
             }
             if happens && stall.holds_a_lock {
                 let mut ends = holders.0.lock();

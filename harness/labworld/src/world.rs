@@ -1,7 +1,7 @@
 //! The state that all servers and clients in a run share: the network, random streams, counters and recording.
 
 use std::any::Any;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 
 use labdisk::Persister;
@@ -67,6 +67,8 @@ pub(crate) struct Shared {
     /// The disks of all servers, including those of earlier incarnations.
     disks: Mutex<Vec<Weak<Persister>>>,
     pub(crate) clients: Clients,
+    /// `true` if [`Group::crash_at_saves`] also crashes servers before they save.
+    pub(crate) crashes_before_saves: AtomicBool,
     endings: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
     singletons: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
 }
@@ -128,6 +130,7 @@ impl World {
             servers: Mutex::default(),
             disks: Mutex::default(),
             clients: Clients::new(),
+            crashes_before_saves: AtomicBool::new(false),
             endings: Mutex::default(),
             singletons: Mutex::default(),
         };

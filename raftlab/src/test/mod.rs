@@ -43,11 +43,13 @@ pub use linearize::model::Model;
 pub use self::history::History;
 use crate::net::{Peer, Service};
 
+const LOST_NAME: &str = "a power loss undid a creation, rename or removal, which is durable only once its directory is \
+    synced. If your code may rely on ext4's behaviour, call `Volume::assume_ext4_directories()` in the scenario";
+
 /// Creates a test with the given title.
 ///
-/// Pass the scenario to [`Test::run`], which runs it on ten seeds unless the `LAB_` environment
-/// variables say otherwise. Tasks may [stall](Test::with_stalls), unless you call
-/// [`Test::without_stalls`].
+/// Pass the scenario to [`Test::run`]. [Every check](crate#defaults) is on, and options only relax
+/// them.
 #[track_caller]
 pub fn scenario(title: &'static str) -> Test {
     static ADVICE: Once = Once::new();
@@ -59,7 +61,13 @@ pub fn scenario(title: &'static str) -> Test {
             );
         });
     }
-    Test::new("", title).with_stalls().max_calls_without_wait(1_000_000)
+    Test::new("", title).strict(make_strict).max_calls_without_wait(1_000_000)
+}
+
+fn make_strict(world: &World) {
+    world.crash_on_both_sides_of_saves();
+    let measures = Arc::clone(world.measures());
+    Volume::require_directory_syncs_by_default(move || measures.note_on_failure(LOST_NAME));
 }
 
 /// Starts a group of servers named `S0`, `S1`, and so on.

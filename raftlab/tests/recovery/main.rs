@@ -16,7 +16,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use raftlab::fs::{File, Volume};
+use raftlab::fs::File;
 use raftlab::net::Service;
 use raftlab::rand::RngExt as _;
 use raftlab::test::{DiskFault, ServerId, World, lose_power, scenario, set_disk_fault, start};
@@ -72,7 +72,6 @@ fn run_scenario(
     incarnation: impl Fn(&Promise) -> io::Result<()> + Copy + Send + Sync + 'static,
 ) -> u64 {
     let promise = Promise::default();
-    Volume::require_directory_syncs();
     let shared = promise.clone();
     let server = start(world, 1, move |_, _| {
         let promise = shared.clone();

@@ -41,7 +41,7 @@ fn the_readmes_test_finds_its_bug() {
     }
     project.fails(&report.field("rerun")).has("an addition is lost");
     let _fix = project.replace("tests/backup.rs", "; // the bug", "?; // the bug");
-    project.ok("cargo test --test backup").has("10 seeds");
+    project.ok("cargo test --test backup").has("100 seeds");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use labsupervisor::worker;
 use labworld::Failure;
 
 use crate::explain::fields::Sampling;
-use crate::explain::{LONGEST_RECORDED, child, failures, notes};
+use crate::explain::{LONGEST_RECORDED, RERUNS, child, failures, notes};
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
@@ -27,14 +27,12 @@ use crate::settings::{Settings, Timelines};
 /// messages to the supervisor have a size limit.
 const LONGEST_OBSERVED: usize = 50_000;
 
-/// How many times a short run is rerun to check that its failure depends only on the seed.
-const RERUNS: u64 = 6;
-
 const STALLED_WITH_STD_LOCK: &str = "if this task waits for one of std's locks, timing is involved: the holder \
     may have stalled in a call to raftlab. Use raftlab's locks, or call `without_stalls()` on the scenario";
 
 const NEEDS_STALLS: &str = "timing is involved: this run passes if no task stalls. That points to a race, \
-    unless the scenario relies on exact times or order. In that case, call `without_stalls()` on it";
+    unless the scenario relies on exact times or order. In that case, call `without_stalls()` on it, or \
+    `stall_only_at_switches()` to keep the stalls in calls that can wait";
 
 /// Makes the record's report describe this run's failure.
 pub(super) fn add_report(record: &mut RunRecord, run: &Run, failure: &Failure, rerun: String) {
@@ -57,6 +55,7 @@ impl TestCase {
         which: &str,
         reporter: &Reporter,
     ) -> RunRecord {
+        let options = &options.on(run.backend);
         let mut record = self.record(seed, run);
         let Some(failure) = &run.failure else {
             if options.settings.timelines == Timelines::Always {
@@ -210,6 +209,7 @@ impl TestCase {
         let names_lock = failure.as_ref().is_some_and(|failure| failure.title == LOCKED_WAIT);
         let lock = report.blocking_lock.clone().map(|(_, lock)| lock).filter(|_| !names_lock);
         let may_be_stalled = self.test.has_stalls && run.stall == Some(Stall::Blocked);
+        let stalled_holder = may_be_stalled.then(|| STALLED_WITH_STD_LOCK.to_owned());
         let mut record = self.blank_record(seed);
         record.base = Record {
             verdict: failure.as_ref().map(|failure| failure.verdict).unwrap_or_default(),
@@ -224,7 +224,7 @@ impl TestCase {
             trace: format!("{:016x}", report.trace_hash),
             warnings: [
                 lock.as_slice(),
-                may_be_stalled.then(|| STALLED_WITH_STD_LOCK.to_owned()).as_slice(),
+                run.stuck_by_stall().or(stalled_holder).as_slice(),
                 &report.warnings,
                 measures.remarks.lock().as_slice(),
                 &measures.notes.lock(),

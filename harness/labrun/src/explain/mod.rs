@@ -43,6 +43,9 @@ const LONGEST_RECORDED: u64 = 150_000;
 /// If a run is longer than `LONGEST_RECORDED`, only this many of its final steps are recorded.
 const END: u64 = 30_000;
 
+/// How many times a short run is rerun to check that its failure depends only on the seed.
+pub(crate) const RERUNS: u64 = 6;
+
 const NO_LINES: &str = "the timeline lacks your log lines, because evaluating their arguments changes the run. \
     One may take a lock, build a hash table or panic";
 

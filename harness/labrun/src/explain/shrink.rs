@@ -302,14 +302,7 @@ impl Search<'_> {
         }
 
         let observed = self.best.failure.as_ref()?.observed.clone();
-        let replay = Replay {
-            test: self.case.name.clone(),
-            seed: self.seed,
-            fails: self.failure.title.clone(),
-            kept: self.options.kept.clone(),
-            stall_points: None,
-        }
-        .stalling_at(self.case.stall_points(&self.options));
+        let replay = Replay::of(self.case, self.seed, &self.options, self.failure);
         let replay =
             artefacts::replay(&replay.test, self.seed, &replay.annotated(&observed, all, left));
         let number = |from: usize, to: usize| Reduction { from, to };

@@ -27,6 +27,9 @@
 //! - Version 4 adds stalls, such as `fault preempt 12`. The run of an earlier version has none, even with `fault all`.
 //! - Version 5 has more points at which a task can stall, so `preempt 12` is a different stall than in version 4.
 //! - Version 6 has those of them that are in calls that can switch tasks anyway.
+//! - Version 7 is written for every `raftlab::test::scenario`. Its run has the test's own stall points if the file lists
+//!   a stall, and no stalls otherwise. In the run of an earlier version, `crash_at_saves` crashes a server only after a
+//!   save, and directories behave as on ext4 unless the scenario calls `require_directory_syncs`.
 
 mod fit;
 mod former_names;
@@ -45,7 +48,7 @@ use labworld::report::{Failure, Verdict};
 use labworld::text::at;
 
 pub(crate) use self::fit::Review;
-use crate::run::RunOptions;
+use crate::run::{RunOptions, TestCase};
 use crate::settings::Settings;
 
 /// The maximum length in bytes of a line in a replay file, excluding its comment. Warnings quote these lines, so the
@@ -63,8 +66,11 @@ pub struct Replay {
     pub fails: String,
     /// The faults, commands and messages to keep, and the choices to force.
     pub kept: Subset,
-    /// The points at which a task can stall, which the file's version decides. `None` if the run has no stalls.
-    pub(crate) stall_points: Option<StallPoints>,
+    /// The points at which a task can stall, which the file's version decides. `None` if the run has no stalls, or if
+    /// the replay is strict, and the test decides.
+    stall_points: Option<StallPoints>,
+    /// `true` if the run has the library's [stricter defaults](crate::Test::strict).
+    is_strict: bool,
 }
 
 impl FromStr for Replay {
@@ -79,7 +85,14 @@ impl FromStr for Replay {
             forced: Forced::new(),
         };
         let (test, fails) = (String::new(), String::new());
-        let mut replay = Replay { test, seed: Seed(0), fails, kept: nothing, stall_points: None };
+        let mut replay = Replay {
+            test,
+            seed: Seed(0),
+            fails,
+            kept: nothing,
+            stall_points: None,
+            is_strict: false,
+        };
         let mut values = BTreeMap::new();
         for Line { number, text, key, value, .. } in lines(text) {
             if text.len() > MAX_LINE {
@@ -168,7 +181,7 @@ impl Line<'_> {
 /// Describes the valid values for a key, for use in error messages.
 fn what_is_accepted(key: &str) -> &'static str {
     match key {
-        "version" => "this tester supports versions 1 to 6",
+        "version" => "this tester supports versions 1 to 7",
         "seed" => "expected a number, such as 0x5eed",
         "fault" => "expected `all`, or a verb and a number, such as `crash 17`",
         "command" => "expected `all`, or a verb and a number, such as `agree 3`",
@@ -212,19 +225,36 @@ impl Replay {
     /// The maximum size of a replay file, in MiB. Most are a few KiB.
     pub(crate) const MAX_MIB: usize = 16;
 
+    /// Returns the replay of a run that has failed with these options.
+    pub(crate) fn of(
+        case: &TestCase,
+        seed: Seed,
+        options: &RunOptions,
+        failure: &Failure,
+    ) -> Replay {
+        let mut replay = Replay {
+            test: case.name.clone(),
+            seed,
+            fails: failure.title.clone(),
+            kept: options.kept.clone(),
+            stall_points: None,
+            is_strict: case.test.make_strict.is_some(),
+        };
+        if !replay.is_strict && replay.lists(Verb::Preempt) {
+            replay.stall_points = Some(case.stall_points(options));
+        }
+        replay
+    }
+
     /// Returns the options that replay this file.
     pub(crate) fn options(&self, settings: &Settings) -> RunOptions {
         RunOptions {
             kept: self.kept.clone(),
-            may_stall: self.stall_points.is_some(),
+            may_stall: self.stall_points.is_some() || self.is_strict && self.lists(Verb::Preempt),
             stall_points: self.stall_points,
+            may_be_strict: self.is_strict,
             ..RunOptions::usual(settings)
         }
-    }
-
-    /// Returns this replay with these stall points, if it lists a stall.
-    pub(crate) fn stalling_at(self, points: StallPoints) -> Replay {
-        Replay { stall_points: self.lists(Verb::Preempt).then_some(points), ..self }
     }
 
     fn lists(&self, verb: Verb) -> bool {
@@ -233,13 +263,14 @@ impl Replay {
 
     /// Applies one line of the file. Returns `None` if it is invalid.
     fn set(&mut self, key: &str, value: &str) -> Option<()> {
-        let Replay { test, seed, fails, kept, stall_points } = self;
+        let Replay { test, seed, fails, kept, stall_points, is_strict } = self;
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
             "version" if value == "1" => {
                 add(&mut kept.faults, value, Some(Step::ALL_SCENARIO_FAULTS))?;
             }
             "version" if value == "2" || value == "3" => {}
+            "version" if value == "7" => *is_strict = true,
             "version" => {
                 let points = match value {
                     "4" => StallPoints::Preemptions,
@@ -327,12 +358,13 @@ fn choice_notes(points: &[Point]) -> Vec<(String, String)> {
 /// Writes the file without comments.
 impl Display for Replay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Replay { test, seed, fails, kept, stall_points } = self;
+        let Replay { test, seed, fails, kept, stall_points, is_strict } = self;
         let mut faults = kept.faults.clone();
         let has_all_scenario_faults =
             faults.as_mut().is_none_or(|faults| faults.remove(&Step::ALL_SCENARIO_FAULTS));
         let needs_version_3 = self.lists(Verb::ShortWait) || self.lists(Verb::TornSize);
         let version = match stall_points {
+            _ if *is_strict => 7,
             Some(StallPoints::BothSides) => 6,
             Some(StallPoints::Everywhere) => 5,
             Some(StallPoints::Preemptions) => 4,

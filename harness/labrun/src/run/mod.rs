@@ -13,6 +13,7 @@ pub(crate) mod rerun;
 pub(crate) mod seeds;
 mod spec;
 pub(crate) mod tally;
+mod thread_locals;
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ use labrecord::{Cause, Seed, Stall};
 use labrt::blame::{self, Panic};
 use labrt::debugger::{self, Observer};
 use labrt::guard::{self, Reserved};
-use labrt::sim::{self, Config, FailureKind, Fork, Outcome, StallPoints};
+use labrt::sim::{self, Backend, Config, FailureKind, Fork, Outcome, StallPoints};
 use labrt::time::Duration;
 use labsupervisor::worker;
 use labworld::choices::{Choices, Happened, Step, Subset};
@@ -69,6 +70,8 @@ pub(crate) struct RunOptions {
     pub(crate) may_stall: bool,
     /// The stall points of a replay file, which override the test's.
     pub(crate) stall_points: Option<StallPoints>,
+    /// `false` for a replay file that predates the library's [stricter defaults](Test::strict).
+    pub(crate) may_be_strict: bool,
     /// `true` if faults, commands and messages are recorded.
     pub(crate) record: bool,
     /// `true` to suppress panic messages.
@@ -95,6 +98,7 @@ impl RunOptions {
             kept: Subset::EVERYTHING,
             may_stall: true,
             stall_points: None,
+            may_be_strict: true,
             record: false,
             quiet: false,
             time_limit: None,
@@ -109,6 +113,10 @@ impl RunOptions {
     /// Returns the options for an otherwise ordinary run that forces the given choices.
     pub(crate) fn forcing(forced: Forced, settings: &Settings) -> RunOptions {
         RunOptions { kept: Subset { forced, ..Subset::EVERYTHING }, ..RunOptions::usual(settings) }
+    }
+
+    pub(crate) fn on(&self, backend: Backend) -> RunOptions {
+        RunOptions { settings: Settings { backend, ..self.settings.clone() }, ..self.clone() }
     }
 
     /// Returns the options for running a variation of a failed run. The variation is quiet, and may run only a little
@@ -136,6 +144,8 @@ pub(crate) struct Run {
     /// The virtual time of the failure, or `None` if the run passed or the failure was detected only after it ended.
     pub(crate) ended: Option<Duration>,
     pub(crate) report: sim::Summary,
+    /// The backend that made the run. Reruns need the same one if the code uses thread-local variables.
+    pub(crate) backend: Backend,
     pub(crate) measures: Arc<Measures>,
     /// The coverage counters: how often each tracked situation occurred, keyed by its name.
     pub(crate) situations: BTreeMap<String, u64>,
@@ -176,6 +186,19 @@ impl Run {
         let is_stuck =
             self.failure.as_ref().is_some_and(|failure| failure.verdict == Verdict::Stuck);
         self.repeats() || is_stuck && self.cause.is_none() && self.stall.is_none()
+    }
+
+    /// Explains how a stall in a call that never switches tasks otherwise may have left this run stuck.
+    pub(crate) fn stuck_by_stall(&self) -> Option<String> {
+        if self.cause != Some(Cause::StuckTask) || self.stall == Some(Stall::OutOfMemory) {
+            return None;
+        }
+        let stall = self.measures.nonblocking_stall.lock().clone()?;
+        Some(format!(
+            "if this task waits for a lock that is not raftlab's, the holder may have stalled in a \
+             call that does not wait, such as a one-way send. The last such stall was on {stall}. \
+             Use raftlab's locks, or call `stall_only_at_switches()` on the scenario"
+        ))
     }
 
     /// Returns `true` if this run failed after exactly the same steps as `other`.
@@ -250,6 +273,7 @@ impl TestCase {
             panic: panic.get().cloned(),
             ended,
             report,
+            backend: options.settings.backend,
             measures,
             situations,
             happened,
@@ -329,6 +353,7 @@ impl TestCase {
         let (advance, is_lab) = (budget::steps_in_advance(&self.test), self.test.is_lab());
         let seeds_std_hashers = self.test.seeds_std_hashers();
         let (has_stalls, stall_points) = (self.has_stalls(options), self.stall_points(options));
+        let make_strict = self.test.make_strict.filter(|_| options.may_be_strict);
         move |recording| {
             if seeds_std_hashers {
                 sim::seed_std_hashers();
@@ -344,6 +369,9 @@ impl TestCase {
             let world = World::new(Arc::clone(&measures), Arc::clone(&choices), recording);
             if compares_contents {
                 labrpc::harness::compare_contents(world.network());
+            }
+            if let Some(make_strict) = make_strict {
+                make_strict(&world);
             }
             if has_stalls {
                 world.stall_tasks();

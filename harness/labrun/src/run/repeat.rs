@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use std::{panic, thread};
 
+use labrecord::Record;
+
 use crate::run::Run;
 
 /// How much virtual time a rerun may take beyond the length of the original run.
@@ -44,6 +46,10 @@ impl Allowance {
         self.spent.fetch_add(cost(run), Relaxed);
     }
 
+    pub(crate) fn charge_record(&self, record: &Record) {
+        self.spent.fetch_add(cost_of(record.switches, record.bytes), Relaxed);
+    }
+
     pub(crate) fn use_up(&self) {
         self.spent.fetch_max(self.limit, Relaxed);
     }
@@ -64,7 +70,11 @@ impl Allowance {
 }
 
 fn cost(run: &Run) -> u64 {
-    STEPS_PER_RUN + run.report.switches + run.measures.bytes.load(Relaxed) / BYTES_PER_STEP
+    cost_of(run.report.switches, run.measures.bytes.load(Relaxed))
+}
+
+fn cost_of(steps: u64, bytes: u64) -> u64 {
+    STEPS_PER_RUN + steps + bytes / BYTES_PER_STEP
 }
 
 /// Calls `work` on every item in parallel, one thread each. Propagates any panic.

@@ -25,11 +25,18 @@ use crate::output::{artefacts, log};
 use crate::replay::{Replay, Review};
 use crate::run::lookahead::Lookahead;
 use crate::run::name::{function_of, name_of_test};
+use crate::run::repeat::Allowance;
 use crate::run::rerun::replay_variable;
 use crate::run::{Run, RunOptions, TestCase, leaks};
 use crate::settings::variables::{Values, is_set};
 use crate::settings::{Seeds, Settings, check_runs};
 use crate::test::Test;
+
+/// The most seeds that a strict test runs by default.
+const CHEAP_RUNS: u64 = 100;
+
+/// After the usual ten seeds, a strict test stops once all its seeds have taken about this long, counted in steps.
+const CHEAP: Duration = Duration::from_secs(1);
 
 /// # Running a scenario
 impl Test {
@@ -144,10 +151,22 @@ impl TestCase {
             check_runs(runs).map_err(|why| format!("invalid default_runs({runs}): {why}"))?;
             settings.seeds = Seeds::Derived(runs);
         }
+        if self.runs_while_cheap(&settings, values) {
+            settings.seeds = Seeds::Derived(CHEAP_RUNS);
+        }
         if self.test.method == Method::Seeds {
             settings.keep_analyses_quick(values);
         }
         Ok(settings)
+    }
+
+    /// Returns `true` if the cost of the seeds decides their number, because the test is strict and nobody has chosen it.
+    fn runs_while_cheap(&self, settings: &Settings, values: &Values) -> bool {
+        let is_chosen = self.test.default_runs.is_some()
+            || values.get("LAB_RUNS").is_some()
+            || matches!(settings.seeds, Seeds::One(_))
+            || settings.supervised;
+        self.test.make_strict.is_some() && !is_chosen && settings.engine == Engine::Simulated
     }
 
     /// Describes the requested runs. Returns `None` if they include the default ones, so that they can earn points.
@@ -188,7 +207,15 @@ impl TestCase {
         let began = clock::cpu_time();
         let spent = || spent + clock::cpu_time().saturating_sub(began);
         let (has_leaked_much, mut has_filled_caches) = (leaks::watch(), false);
+        let (is_open_ended, allowance) =
+            (self.runs_while_cheap(settings, values), Allowance::of(CHEAP));
+        let mut count = seeds.len();
         for (number, &seed) in seeds.iter().enumerate().skip(first) {
+            let is_extra = is_open_ended && number as u64 >= Settings::RUNS;
+            if is_extra && allowance.is_used_up() {
+                count = number;
+                break;
+            }
             if number > first && has_leaked_much() {
                 passes.warnings.clear(); // they could exceed the length of a message
                 handover::offer(&(number, &passes, failed, spent()));
@@ -209,9 +236,14 @@ impl TestCase {
             // A stuck task still occupies a core, which would distort the following runs.
             let ends_it = !keep_going || record.verdict == Verdict::Stuck;
             failed |= record.verdict != Verdict::Pass;
+            if failed && is_extra {
+                let note = "the first ten seeds pass. More run while they are cheap, unless you call `default_runs(10)`";
+                eprintln!("{}", labelled_line("note", note));
+            }
             if failed && ends_it {
                 fail()
             }
+            allowance.charge_record(&record);
             // The stored record has the cluster size of a batch's first run, but the table shows means.
             let servers = mean_servers.unwrap_or(record.servers);
             let has_passed = record.verdict == Verdict::Pass;
@@ -226,7 +258,7 @@ impl TestCase {
         }
         artefacts::remove_pages(&self.name, settings);
         reporter.tell(Event::Passed { line: passes.line(), header: passes.header() });
-        let count = u32::try_from(seeds.len().max(1)).unwrap_or(u32::MAX);
+        let count = u32::try_from(count.max(1)).unwrap_or(u32::MAX);
         reporter.tell(Event::SecondsPerSeed((spent() / count).as_secs_f64()));
         // Print the CPU time warning only once across all tests, since a solution that is slow in one is slow in most.
         if let Some(line) = passes.effort() {
@@ -309,13 +341,7 @@ impl TestCase {
             (run.signature, run.failure) = (Some(failure.title.clone()), Some(failure));
         }
         let which = if let Some(failure) = &run.failure {
-            let replay = Replay {
-                test: self.name.clone(),
-                seed,
-                fails: failure.title.clone(),
-                kept: options.kept.clone(),
-                stall_points: None,
-            };
+            let replay = Replay::of(self, seed, &options, failure);
             let text = replay.with_points(&run.happened.points);
             replay_variable(&artefacts::replay(&self.name, seed, &text))
         } else {
@@ -395,12 +421,13 @@ impl TestCase {
         static WALL_CLOCK: Mutex<()> = Mutex::new(());
         let _alone = (options.settings.engine == Engine::Real).then(|| WALL_CLOCK.lock());
         worker::separate_output();
-        match &options.settings.log {
+        let run = match &options.settings.log {
             Some(log) => {
                 self.run_logged(seed, options, log).unwrap_or_else(|error| give_up(&error))
             }
             None => self.run(seed, options),
-        }
+        };
+        self.confirm_on_threads(seed, options, run)
     }
 }
 

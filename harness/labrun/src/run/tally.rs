@@ -80,7 +80,8 @@ impl Test {
     /// # Panics
     ///
     /// Panics if a `LAB_` variable is invalid, or if the test is worth points. Also panics if a variable that requires
-    /// [`run`](Self::run) is set, such as `LAB_REPLAY`.
+    /// [`run`](Self::run) is set, such as `LAB_REPLAY`, or if a task gets stuck after
+    /// [a stall in a call that does not wait](Self::stall_only_at_switches).
     #[track_caller]
     pub fn count_failures(self, scenario: impl Fn(&World) + Send + Sync + 'static) -> Tally {
         self.tally_until(|_| false, scenario)
@@ -118,7 +119,12 @@ impl Test {
         for seed in settings.seeds_of(&case.name) {
             let (seed, run) = case.run_batch(seed, &options);
             tally.seeds += 1;
+            let stuck_by_stall = run.stuck_by_stall();
             let Some(failure) = run.failure else { continue };
+            // The stalled task keeps its lock for good, so a caller that went on to take it would hang.
+            if let Some(advice) = stuck_by_stall.filter(|_| !is_last(&failure)) {
+                panic!("with LAB_SEED={seed}, {}: {advice}", failure.observed);
+            }
             let ends_it = is_last(&failure) || run.cause == Some(Cause::StuckTask);
             tally.failed.push(FailedSeed { seed, failure });
             if ends_it {

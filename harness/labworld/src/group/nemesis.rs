@@ -21,16 +21,26 @@ use rand::RngExt as _;
 
 use super::Group;
 use crate::choices::Verb;
-use crate::fault;
 use crate::names::server;
-use crate::task;
 use crate::token::{Hold, Token};
+use crate::{World, fault, task};
 
-/// While this guard exists, servers are crashed at critical moments. See [`Group::crash_after_replies_to`],
-/// [`Group::crash_at_saves`] and [`Group::crash_before_saves`].
+const LOST_SAVE: &str = "a server crashed just before a save, so the save was lost, but not the messages that it had \
+    already sent. To crash servers only after their saves, use `crash_after_saves` instead of `crash_at_saves`";
+
+/// While this guard exists, servers are crashed at critical moments. See [`Group::crash_after_replies_to`] and
+/// [`Group::crash_at_saves`].
 #[must_use = "dropping this stops the crashes"]
 pub struct Nemesis {
     _active: Hold,
+}
+
+impl World {
+    /// Makes [`Group::crash_at_saves`] crash servers on both sides of a save, for the rest of the run.
+    #[doc(hidden)]
+    pub fn crash_on_both_sides_of_saves(&self) {
+        self.shared.crashes_before_saves.store(true, Ordering::Relaxed);
+    }
 }
 
 /// # Crashes at critical moments
@@ -60,11 +70,42 @@ impl Group {
         nemesis
     }
 
+    /// Crashes a server, with the given probability, when it saves. The server restarts and reconnects immediately.
+    ///
+    /// In a test made with `raftlab::test::scenario`, half of the crashes come [before](Self::crash_before_saves) the
+    /// save and half [after](Self::crash_after_saves) it. In other tests, such as the labs', all come after it.
+    pub fn crash_at_saves(&self, probability: f64) -> Nemesis {
+        if !self.world().shared.crashes_before_saves.load(Ordering::Relaxed) {
+            return self.crash_after_saves(probability);
+        }
+        let (active, half) = (Token::default(), probability / 2.0);
+        let nemesis = Nemesis { _active: active.hold() };
+        self.strike_before_saves(&active, half, Some(LOST_SAVE));
+        // Only the saves that survive the first draw get to the second.
+        self.strike_after_saves(&active, half / (1.0 - half));
+        nemesis
+    }
+
     /// Crashes a server, with the given probability, just after it saves and before it can do
     /// anything else. The server restarts and reconnects immediately.
-    pub fn crash_at_saves(&self, probability: f64) -> Nemesis {
+    pub fn crash_after_saves(&self, probability: f64) -> Nemesis {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
+        self.strike_after_saves(&active, probability);
+        nemesis
+    }
+
+    /// Crashes a server, with the given probability, just before it saves. The save is lost, but messages that the
+    /// server has already sent can still arrive, which exposes a server that sends before it saves. The server restarts
+    /// and reconnects immediately.
+    pub fn crash_before_saves(&self, probability: f64) -> Nemesis {
+        let active = Token::default();
+        let nemesis = Nemesis { _active: active.hold() };
+        self.strike_before_saves(&active, probability, None);
+        nemesis
+    }
+
+    fn strike_after_saves(&self, active: &Token, probability: f64) {
         let victims = self.start_restarter(Group::revive);
         for server in self.servers() {
             let (active, victims) = (active.clone(), victims.clone());
@@ -84,19 +125,15 @@ impl Group {
                 }
             });
         }
-        nemesis
     }
 
-    /// Crashes a server, with the given probability, just before it saves. The save is lost, but messages that the
-    /// server has already sent can still arrive, which exposes a server that sends before it saves. The server restarts
-    /// and reconnects immediately.
-    pub fn crash_before_saves(&self, probability: f64) -> Nemesis {
-        let active = Token::default();
-        let nemesis = Nemesis { _active: active.hold() };
+    /// If a run fails after such a crash, its report includes `note`.
+    fn strike_before_saves(&self, active: &Token, probability: f64, note: Option<&'static str>) {
         let victims = self.start_restarter(Group::revive);
         for server in self.servers() {
             let (active, victims) = (active.clone(), victims.clone());
             let choices = Arc::clone(self.world().choices());
+            let measures = Arc::clone(self.world().measures());
             let name = self.name_of(server).to_owned();
             let fate = stream(&format!("test/crash {name} before saves"));
             let disk = self.persister(server);
@@ -108,12 +145,14 @@ impl Group {
                     && fate.at(attempts.fetch_add(1, Ordering::Relaxed)).random_bool(probability)
                     && choices.fault(Verb::Strike, || format!("{name}, before a save"))
                 {
+                    if let Some(note) = note {
+                        measures.note_on_failure(note);
+                    }
                     let victims = victims.clone();
                     crash_here(move |_| _ = victims.send(server));
                 }
             });
         }
-        nemesis
     }
 
     /// Selects servers to crash. When a reply is delivered and the predicate `strikes` accepts it, the replying
