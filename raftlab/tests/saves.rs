@@ -62,6 +62,25 @@ fn sends_first() {
     scenario("sends first").run(|world| announce(world, false, Group::crash_at_saves));
 }
 
+#[test]
+fn a_server_that_crashes_in_its_constructor_is_restarted() {
+    scenario("saves as it starts").run(|world| {
+        let server = start_with_env(world, 1, |env| {
+            env.persister.save(vec![1], SnapshotWrite::Keep);
+            thread::spawn(move || {
+                thread::sleep(Duration::from_millis(1));
+                env.persister.save(vec![2], SnapshotWrite::Keep);
+            });
+            Service::new().on(|Number(_)| ())
+        });
+        let crashes = server.crash_at_saves(0.7);
+        world.sleep(Duration::from_millis(20));
+        drop(crashes);
+        world.sleep(Duration::from_millis(20));
+        assert_eq!(world.client().end("S0").call(&Number(0)), Ok(()));
+    });
+}
+
 fn create_a_file(world: &World) {
     let servers = start(world, 1, |_, _| {
         Service::new().on(|Number(n)| {

@@ -80,9 +80,11 @@ impl Group {
         }
         let (active, half) = (Token::default(), probability / 2.0);
         let nemesis = Nemesis { _active: active.hold() };
-        self.strike_before_saves(&active, half, Some(LOST_SAVE));
+        // A second restarter would skip a server that crashes in its constructor, before the first has reconnected it.
+        let victims = self.start_restarter(Group::revive);
+        self.strike_before_saves(&active, &victims, half, Some(LOST_SAVE));
         // Only the saves that survive the first draw get to the second.
-        self.strike_after_saves(&active, half / (1.0 - half));
+        self.strike_after_saves(&active, &victims, half / (1.0 - half));
         nemesis
     }
 
@@ -91,7 +93,7 @@ impl Group {
     pub fn crash_after_saves(&self, probability: f64) -> Nemesis {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
-        self.strike_after_saves(&active, probability);
+        self.strike_after_saves(&active, &self.start_restarter(Group::revive), probability);
         nemesis
     }
 
@@ -101,12 +103,11 @@ impl Group {
     pub fn crash_before_saves(&self, probability: f64) -> Nemesis {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
-        self.strike_before_saves(&active, probability, None);
+        self.strike_before_saves(&active, &self.start_restarter(Group::revive), probability, None);
         nemesis
     }
 
-    fn strike_after_saves(&self, active: &Token, probability: f64) {
-        let victims = self.start_restarter(Group::revive);
+    fn strike_after_saves(&self, active: &Token, victims: &Sender<ServerId>, probability: f64) {
         for server in self.servers() {
             let (active, victims) = (active.clone(), victims.clone());
             let choices = Arc::clone(self.world().choices());
@@ -128,8 +129,13 @@ impl Group {
     }
 
     /// If a run fails after such a crash, its report includes `note`.
-    fn strike_before_saves(&self, active: &Token, probability: f64, note: Option<&'static str>) {
-        let victims = self.start_restarter(Group::revive);
+    fn strike_before_saves(
+        &self,
+        active: &Token,
+        victims: &Sender<ServerId>,
+        probability: f64,
+        note: Option<&'static str>,
+    ) {
         for server in self.servers() {
             let (active, victims) = (active.clone(), victims.clone());
             let choices = Arc::clone(self.world().choices());
