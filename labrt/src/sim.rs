@@ -187,7 +187,8 @@ pub fn check_determinism<T: Send + 'static>(
 /// including those in [nested runs](run_aside).
 ///
 /// The lab tests, `raftlab`'s scenarios and [`simulate`](crate::simulate) do this for you. The order still differs from
-/// map to map and from seed to seed. Maps that are created outside the run, and all other uses of the system's randomness, stay random.
+/// map to map and from seed to seed. Maps that are created outside the run, and all other uses of the system's
+/// randomness, stay random.
 ///
 /// This works only on Linux, and on x86-64 Windows with MSVC. It does nothing outside a simulation. A seed gives the
 /// same order wherever the Rust version and the processor architecture are the same. For an order that is also

@@ -68,6 +68,12 @@ fn a_failure_after_the_tenth_seed_names_the_opt_out() {
 }
 
 #[test]
+fn each_seeds_output_has_a_heading() {
+    let (_, report) = run("rarely", &[]);
+    assert!(report.contains("---- rarely, seed 0x"), "{report}");
+}
+
+#[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "not every system can seed std's hash keys")]
 #[expect(clippy::disallowed_types, reason = "its order is under test")]
 fn the_seed_decides_the_order_of_a_hash_table() {

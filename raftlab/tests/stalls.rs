@@ -223,6 +223,19 @@ fn a_thread_local_buffer_does_not_hide_a_race() {
 }
 
 #[test]
+#[ignore = "another test reads its output"]
+fn counts_with_a_buffer() {
+    let test = scenario("a buffer").default_runs(10);
+    assert!(test.count_failures(|world| in_two_tasks(world, use_a_buffer)).failed.is_empty());
+}
+
+#[test]
+fn an_overruled_failure_gets_a_warning_even_in_a_count() {
+    let (passes, printed) = run("counts_with_a_buffer", &[]);
+    assert!(passes && printed.contains("this can hide a bug"), "{printed}");
+}
+
+#[test]
 fn a_checker_in_a_thread_local_still_fails_every_seed() {
     thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
     let tally = scenario("a shared checker").default_runs(10).count_failures(|world| {
@@ -258,9 +271,59 @@ fn a_stall_under_a_std_lock_is_reported_with_its_opt_out() {
 }
 
 #[test]
-#[should_panic = "`stall_only_at_switches()`"]
-fn a_stall_under_a_std_lock_is_not_counted_as_a_bug() {
+#[ignore = "it fails on purpose"]
+fn counts_with_a_std_lock() {
     let _ = scenario("a std lock").count_failures(hold_a_std_lock);
+}
+
+#[test]
+fn a_stall_under_a_std_lock_is_not_counted_as_a_bug() {
+    let (passes, printed) = run("counts_with_a_std_lock", &[]);
+    assert!(!passes && printed.contains("`stall_only_at_switches()`"), "{printed}");
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn waits_for_a_lost_lock() {
+    #[expect(clippy::disallowed_types, reason = "the simulator cannot see this lock")]
+    static LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let _ = std::panic::catch_unwind(|| {
+        scenario("a static lock").run(|world| {
+            in_two_tasks(world, |call| {
+                let _held = LOCK.lock();
+                call();
+            });
+        });
+    });
+    drop(LOCK.lock());
+}
+
+#[test]
+fn a_lost_lock_does_not_hang_the_test_binary() {
+    let (passes, printed) = run("waits_for_a_lost_lock", &[]);
+    assert!(!passes && printed.contains("A task got stuck in waits_for_a_lost_lock"), "{printed}");
+    assert!(printed.contains("`stall_only_at_switches()`"), "{printed}");
+}
+
+#[test]
+#[ignore = "it leaves a thread spinning"]
+fn counts_an_endless_loop() {
+    let tally = scenario("an endless loop").count_failures(|world| {
+        let task = world.client().begin(|| {
+            let began = Instant::now();
+            _ = channel::never::<()>().len();
+            let has_stalled = began.elapsed() > Duration::from_micros(20);
+            while std::hint::black_box(has_stalled) {}
+        });
+        task.wait();
+    });
+    assert_eq!(tally.failed.len(), 1, "{tally}");
+}
+
+#[test]
+fn an_endless_loop_after_a_stall_is_counted() {
+    let (passes, printed) = run("counts_an_endless_loop", &[]);
+    assert!(passes, "{printed}");
 }
 
 #[test]

@@ -62,7 +62,7 @@ impl Reporter {
     }
 
     /// Returns `true` if each seed's output needs a heading, because the user may see several seeds' output in a row.
-    pub(crate) fn shows_output_of(&self, seeds: usize) -> bool {
+    pub(crate) fn shows_output_of(&self, seeds: u64) -> bool {
         let is_shown = match self {
             Reporter::Session(link, _) => {
                 link.job.session.as_ref().is_some_and(|session| !session.is_captured)

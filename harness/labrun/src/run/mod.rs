@@ -7,6 +7,7 @@ pub(crate) mod habits;
 pub(crate) mod leaks;
 mod logged;
 mod lookahead;
+mod lost_locks;
 pub(crate) mod name;
 pub(crate) mod repeat;
 pub(crate) mod rerun;
@@ -188,7 +189,8 @@ impl Run {
         self.repeats() || is_stuck && self.cause.is_none() && self.stall.is_none()
     }
 
-    /// Explains how a stall in a call that never switches tasks otherwise may have left this run stuck.
+    /// Explains how a stall in a call that never switches tasks otherwise may have left this run stuck, either blocked
+    /// or spinning.
     pub(crate) fn stuck_by_stall(&self) -> Option<String> {
         if self.cause != Some(Cause::StuckTask) || self.stall == Some(Stall::OutOfMemory) {
             return None;
@@ -199,6 +201,11 @@ impl Run {
              call that does not wait, such as a one-way send. The last such stall was on {stall}. \
              Use raftlab's locks, or call `stall_only_at_switches()` on the scenario"
         ))
+    }
+
+    /// Like [`stuck_by_stall`](Self::stuck_by_stall), but leaves out a spinning task, which is usually an endless loop.
+    pub(crate) fn blocked_by_stall(&self) -> Option<String> {
+        self.stuck_by_stall().filter(|_| self.stall == Some(Stall::Blocked))
     }
 
     /// Returns `true` if this run failed after exactly the same steps as `other`.

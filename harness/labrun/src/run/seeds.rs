@@ -27,7 +27,7 @@ use crate::run::lookahead::Lookahead;
 use crate::run::name::{function_of, name_of_test};
 use crate::run::repeat::Allowance;
 use crate::run::rerun::replay_variable;
-use crate::run::{Run, RunOptions, TestCase, leaks};
+use crate::run::{Run, RunOptions, TestCase, leaks, lost_locks};
 use crate::settings::variables::{Values, is_set};
 use crate::settings::{Seeds, Settings, check_runs};
 use crate::test::Test;
@@ -193,7 +193,9 @@ impl TestCase {
         });
         let options = RunOptions { quiet, ..RunOptions::usual(settings) };
 
-        let has_headings = settings.log.is_none() && reporter.shows_output_of(seeds.len());
+        let is_open_ended = self.runs_while_cheap(settings, values);
+        let certain = if is_open_ended { Settings::RUNS } else { seeds.len() as u64 };
+        let has_headings = settings.log.is_none() && reporter.shows_output_of(certain);
         // A hunt hands over within its seed. Outside a lab, the test function may collect results from all seeds.
         let is_hunt = matches!(self.test.method, Method::Hunt(_));
         let can_resume = if is_hunt { seeds.len() == 1 } else { self.test.is_lab() };
@@ -207,11 +209,10 @@ impl TestCase {
         let began = clock::cpu_time();
         let spent = || spent + clock::cpu_time().saturating_sub(began);
         let (has_leaked_much, mut has_filled_caches) = (leaks::watch(), false);
-        let (is_open_ended, allowance) =
-            (self.runs_while_cheap(settings, values), Allowance::of(CHEAP));
+        let allowance = Allowance::of(CHEAP);
         let mut count = seeds.len();
         for (number, &seed) in seeds.iter().enumerate().skip(first) {
-            let is_extra = is_open_ended && number as u64 >= Settings::RUNS;
+            let is_extra = number as u64 >= certain;
             if is_extra && allowance.is_used_up() {
                 count = number;
                 break;
@@ -427,6 +428,9 @@ impl TestCase {
             }
             None => self.run(seed, options),
         };
+        if let Some(advice) = run.blocked_by_stall() {
+            lost_locks::exit_if_hung(&self.name, &advice);
+        }
         self.confirm_on_threads(seed, options, run)
     }
 }

@@ -80,7 +80,7 @@ impl Test {
     /// # Panics
     ///
     /// Panics if a `LAB_` variable is invalid, or if the test is worth points. Also panics if a variable that requires
-    /// [`run`](Self::run) is set, such as `LAB_REPLAY`, or if a task gets stuck after
+    /// [`run`](Self::run) is set, such as `LAB_REPLAY`, or if a task blocks on a `std` lock after
     /// [a stall in a call that does not wait](Self::stall_only_at_switches).
     #[track_caller]
     pub fn count_failures(self, scenario: impl Fn(&World) + Send + Sync + 'static) -> Tally {
@@ -119,10 +119,10 @@ impl Test {
         for seed in settings.seeds_of(&case.name) {
             let (seed, run) = case.run_batch(seed, &options);
             tally.seeds += 1;
-            let stuck_by_stall = run.stuck_by_stall();
+            let blocked_by_stall = run.blocked_by_stall();
             let Some(failure) = run.failure else { continue };
-            // The stalled task keeps its lock for good, so a caller that went on to take it would hang.
-            if let Some(advice) = stuck_by_stall.filter(|_| !is_last(&failure)) {
+            // The code may well be correct, so this must not count as a bug that the scenario has found.
+            if let Some(advice) = blocked_by_stall.filter(|_| !is_last(&failure)) {
                 panic!("with LAB_SEED={seed}, {}: {advice}", failure.observed);
             }
             let ends_it = is_last(&failure) || run.cause == Some(Cause::StuckTask);

@@ -4,15 +4,16 @@
 //! task can find a thread-local buffer in use. No real thread could. The threads backend makes the same run with
 //! separate thread-local variables, but is too slow for every seed, so it only checks such failures.
 
-use labrecord::{Cause, Seed};
+use labrecord::{Cause, Seed, wrap};
 use labrt::sim::{Backend, StallPoints};
+use labsupervisor::worker;
 
 use crate::explain::RERUNS;
 use crate::run::{Run, RunOptions, TestCase};
 
-const SHARED: &str = "tasks interfered through a thread-local variable, which they share in a simulation. Such seeds \
-    are run again with one OS thread per task, which is slower. To avoid that, call `stall_only_at_switches()` on the \
-    scenario";
+const SHARED: &str = "a seed failed because its tasks shared a thread-local variable, so its verdict comes from a \
+    slower run with one OS thread per task. If your checks keep their state in that variable, this can hide a bug: move \
+    the state into an `Arc`. To avoid the second run, call `stall_only_at_switches()` on the scenario";
 
 impl TestCase {
     /// Returns `run`, unless its failure depends on shared thread-local variables. The seed's run on the threads
@@ -39,7 +40,9 @@ impl TestCase {
         {
             return run;
         }
-        on_threads.measures.remarks.lock().push(SHARED.to_owned());
+        // Print this here, since `count_failures` makes no report.
+        let warning = wrap(&format!("warning: {}: {SHARED}", self.name), 4) + "\n";
+        worker::say(&warning, Some(&warning));
         on_threads
     }
 }
