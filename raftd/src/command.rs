@@ -26,7 +26,7 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// Run your Raft and key/value service on real processes, sockets and disks. Redis clients can use
-/// GET, SET and APPEND.
+/// GET, SET, APPEND and DEL.
 #[derive(Parser)]
 #[command(name = "raftd", version = VERSION.as_str())]
 enum Command {
@@ -44,7 +44,15 @@ enum Command {
         #[arg(long)]
         page: bool,
     },
+    /// Create the data folder for a server of a new cluster, given its configuration file.
+    ///
+    /// Run this once for each server, before its first start. Never run it for a server that has
+    /// lost its data, or from a script that restarts servers: that can undo acknowledged writes.
+    Init { file: PathBuf },
     /// Run a single server from a TOML configuration file.
+    ///
+    /// Its data folder must come from `raftd init`, unless the server joins a cluster or takes part
+    /// in a recovery.
     ///
     /// On its first start, a server enables the Lab 6 extensions if the solution implements them.
     /// It keeps the same mode when it restarts. All servers in a cluster must use the same mode.
@@ -63,6 +71,12 @@ enum Command {
     Put(Write),
     /// Append to the value of a key.
     Append(Write),
+    /// Remove a key.
+    Del {
+        key: OsString,
+        #[command(flatten)]
+        server: Server,
+    },
     /// List, add or remove servers in a running cluster (requires Lab 6).
     Member {
         #[command(subcommand)]
@@ -202,6 +216,7 @@ pub(crate) fn run() -> Result<ExitCode> {
             let (port, proxies) = ((port != 0).then_some(port), page || port == 0);
             cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
         }
+        Command::Init { file } => labhost::init(Config::read(&file)?)?,
         Command::Serve { file, mode } => {
             let config = Config::read(&file)?;
             labhost::serve(labsystem::SYSTEM, solution::lab6(), config, mode.start())?;
@@ -211,6 +226,7 @@ pub(crate) fn run() -> Result<ExitCode> {
         Command::Append(Write { key, value, server }) => {
             server.call(&["APPEND".into(), key, value])?;
         }
+        Command::Del { key, server } => server.call(&["DEL".into(), key])?,
         Command::Member { action, server } => server.call(&action.words())?,
         Command::Inspect { file } => {
             let config = Config::read(&file)?;

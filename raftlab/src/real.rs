@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -188,13 +189,13 @@ fn run<S: Running>(
         stop.wait();
         gate.stop()
     });
-    host.meet_everyone();
+    host.await_acceptance();
     host.begin_use(labfs::Volume::real_syncs)?;
     if !marker.exists() {
-        let created =
-            fs::create_dir_all(&files).and_then(|()| fs::File::open(&config.data)?.sync_all());
+        let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(&files);
         created
-            .and_then(|()| fs::write(marker, ""))
+            .and_then(|()| fs::File::open(&config.data)?.sync_all())
+            .and_then(|()| fs::File::options().append(true).create(true).mode(0o600).open(marker))
             .with_context(|| files.display().to_string())?;
     }
     labfs::Volume::mount_directory(std::path::absolute(files)?);

@@ -178,7 +178,7 @@ fn servers_without_data_cannot_start_over_together() {
         fs::remove_dir_all(processes.folder.path().join(format!("S{me}"))).unwrap();
         processes.start(me)
     });
-    emptied[0].logs("waits until every server has seen it; S2");
+    emptied[0].logs("has seen its new data folder; S2");
     assert!(processes.cluster.connect(|servers| servers[0].call(&Swap(vec![1]))).unwrap().is_err());
     let _witness = processes.start(2);
     for server in emptied {
@@ -209,6 +209,24 @@ fn a_server_that_keeps_only_files_is_refused_with_an_older_copy() {
     fs::write(path("S0/state"), &backup).unwrap();
     processes.start(0).exits(2, "the folder is an older copy");
     assert_eq!(fs::read(path("S0/state")).unwrap(), backup);
+}
+
+#[test]
+fn a_copied_folder_waits_for_a_server_until_the_operator_gives_it_up() {
+    let processes = Processes::new(2, "");
+    let servers = [0, 1].map(|me| processes.start(me));
+    assert_eq!(processes.call(Swap(vec![1])), Ok(vec![]));
+    drop(servers);
+    let mut copy = Command::new("sh");
+    copy.args(["-ec", "cp -Rp S0 copy; rm -r S0; mv copy S0"]).current_dir(&processes.folder);
+    assert!(copy.status().unwrap().success());
+
+    let server = processes.start(0);
+    server.logs("has seen its copied or restored data folder; S1");
+    fs::write(processes.folder.path().join("S0/accept-without-S1"), "").unwrap();
+    assert_eq!(processes.call(Swap(vec![2])), Ok(vec![1, 1]));
+    server.stops();
+    processes.start(0).logs("serves at");
 }
 
 #[test]

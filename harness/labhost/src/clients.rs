@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead as _, ErrorKind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use parking_lot::RwLock;
@@ -10,6 +10,7 @@ use parking_lot::RwLock;
 use crate::budget::Share;
 use crate::caller::{self, Left};
 use crate::command::Command;
+use crate::departures::Ticket;
 use crate::executor::{Executor, Op};
 use crate::metrics::Metrics;
 use crate::net::Connection;
@@ -29,7 +30,6 @@ pub(crate) struct Clients {
     has_membership: bool,
     idle_limit: Duration,
     uploads: Uploads,
-    connections: AtomicUsize,
     /// Makes shutdown wait until the commands in progress have finished. Each command holds a read lock, and shutdown
     /// takes the write lock.
     pub(crate) open: RwLock<()>,
@@ -48,12 +48,11 @@ impl Clients {
             has_membership,
             idle_limit,
             uploads: Uploads::new(),
-            connections: AtomicUsize::new(0),
             open: RwLock::default(),
         }
     }
 
-    pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
+    pub(crate) fn serve(&self, connection: &mut Connection, ticket: Ticket) -> io::Result<()> {
         let socket = connection.get_mut().socket();
         // Without an idle limit, a client that vanishes without closing its connection would keep this thread forever.
         socket.set_idle_limit(Some(self.idle_limit))?;
@@ -61,7 +60,7 @@ impl Clients {
             clients: self,
             backlog: socket.keep_backlog()?,
             connection,
-            id: self.connections.fetch_add(1, Relaxed) + 1,
+            ticket: &ticket,
             name: String::new(),
             protocol: Protocol::default(),
             transaction: None,
@@ -70,6 +69,9 @@ impl Clients {
             output: Vec::new(),
         };
         let result = session.converse();
+        let (protocol, mut output) = (session.protocol, std::mem::take(&mut session.output));
+        drop(session);
+        drop(ticket);
         let last_words = match &result {
             Err(error) if error.kind() == ErrorKind::InvalidData => {
                 format!("Protocol error: {error}")
@@ -78,9 +80,10 @@ impl Clients {
             _ => return result,
         };
         // A client that is not reading must not tie up the thread for long.
-        session.connection.get_mut().socket().set_idle_limit(Some(Duration::from_secs(1)))?;
-        let _ = session.reply(&Reply::error(last_words)).and_then(|()| session.flush());
-        let _ = session.connection.get_mut().socket().linger();
+        connection.get_mut().socket().set_idle_limit(Some(Duration::from_secs(1)))?;
+        Reply::error(last_words).encode(protocol, &mut output);
+        let _ = connection.get_mut().send(&output);
+        let _ = connection.get_mut().socket().linger();
         result
     }
 }
@@ -107,7 +110,7 @@ struct Session<'a> {
     clients: &'a Clients,
     connection: &'a mut Connection,
     backlog: Arc<Backlog>,
-    id: usize,
+    ticket: &'a Ticket,
     name: String,
     protocol: Protocol,
     transaction: Option<Transaction>,
@@ -169,7 +172,7 @@ impl Session<'_> {
         for command in commands {
             self.clients.metrics.commands.fetch_add(1, Relaxed);
             let command = match command {
-                Command::Op(op @ (Op::Put { .. } | Op::Append { .. }))
+                Command::Op(op @ (Op::Put { .. } | Op::Append { .. } | Op::Delete { .. }))
                     if self.transaction.is_none() =>
                 {
                     writes.push(op);
@@ -201,7 +204,7 @@ impl Session<'_> {
         if writes.is_empty() {
             return Ok(());
         }
-        let replies = self.clients.executor.execute(std::mem::take(writes));
+        let replies = self.ticket.in_turn(|| self.clients.executor.execute(std::mem::take(writes)));
         replies.iter().try_for_each(|reply| self.reply(reply))?;
         // If the service cannot batch writes, a long pipeline of commands is slow. In that case, send the replies so
         // far, because the client may have a timeout for each reply.
@@ -212,7 +215,7 @@ impl Session<'_> {
         let executor = &self.clients.executor;
         if let Some(mut transaction) = self.transaction.take() {
             return match command {
-                Command::Exec => transaction.execute(executor),
+                Command::Exec => self.ticket.in_turn(|| transaction.execute(executor)),
                 Command::MalformedExec => aborted("EXEC takes no arguments"),
                 Command::Discard => Reply::OK,
                 command => {
@@ -232,7 +235,7 @@ impl Session<'_> {
             }
             Command::GetName if self.name.is_empty() => Reply::Nil,
             Command::GetName => Reply::Bulk(resp::to_bytes(self.name.clone())),
-            Command::Id => Reply::Integer(self.id),
+            Command::Id => Reply::Integer(self.ticket.number),
             Command::Info => Reply::Bulk(self.clients.metrics.info().into()),
             Command::Multi => {
                 // Some clients cannot handle an error reply to `MULTI`, so send `OK` even if the transaction must fail.
@@ -266,7 +269,7 @@ impl Session<'_> {
             ("server", text("raftd")),
             ("version", text(env!("CARGO_PKG_VERSION"))),
             ("proto", Reply::Integer(if self.protocol == Protocol::Resp2 { 2 } else { 3 })),
-            ("id", Reply::Integer(self.id)),
+            ("id", Reply::Integer(self.ticket.number)),
             ("mode", text("standalone")),
             ("role", text("master")), // every server takes writes
             ("modules", Reply::Array(Vec::new())),

@@ -1,6 +1,6 @@
 //! Parses the Redis commands that clients may send.
 
-use crate::executor::Op;
+use crate::executor::{NO_EMPTY_VALUES, Op};
 use crate::members;
 use crate::resp::{MAX_COMMAND, Protocol, Reply, Request, to_bytes, to_text};
 
@@ -47,11 +47,14 @@ impl Command {
         use std::mem::take;
         match (name, arguments) {
             ("get", [key]) => Command::Op(Op::Get { key: take(key) }),
+            ("set", [_, value]) if value.is_empty() => refuse(NO_EMPTY_VALUES),
             ("set", [key, value]) => Command::Op(Op::Put { key: take(key), value: take(value) }),
             ("set", [_, _, ..]) => refuse("syntax error: SET has no options here"),
             ("append", [key, value]) => {
                 Command::Op(Op::Append { key: take(key), value: take(value) })
             }
+            ("del", [key]) => Command::Op(Op::Delete { key: take(key) }),
+            ("del", [_, _, ..]) => refuse("DEL takes only one key here"),
             ("ping", []) => Command::Constant(Reply::Simple("PONG")),
             ("ping" | "echo", [text]) => Command::Constant(Reply::Bulk(to_bytes(take(text)))),
             ("select", [number]) if number == "0" => Command::Constant(Reply::OK),
@@ -70,7 +73,7 @@ impl Command {
             }
             ("quit", _) => Command::Quit,
             (
-                "get" | "set" | "append" | "ping" | "echo" | "select" | "client" | "multi"
+                "get" | "set" | "append" | "del" | "ping" | "echo" | "select" | "client" | "multi"
                 | "discard",
                 _,
             ) => refuse(format!("wrong number of arguments for '{name}' command")),

@@ -47,7 +47,7 @@ pub struct Config {
     /// The idle timeout for client connections, in milliseconds. Default: one hour.
     pub client_timeout_ms: Option<NonZeroU64>,
     /// The size limit for an RPC request or reply, in bytes, which also limits the size of a snapshot. It must be below
-    /// 4 GiB, and the same on all servers. Default: 256 MiB.
+    /// 4 GiB, and the same on all servers. Default: 4 GiB, which is also the limit of a save.
     pub max_message: Option<u32>,
     /// If set, the server prints [`Event`](crate::Event)s, and stops when its standard input is closed.
     #[serde(default)]

@@ -7,12 +7,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context as _, Result, anyhow};
 use parking_lot::Mutex;
 use raftapi::Persister;
 use raftapi::harness::Disk as _;
 
-use crate::disk::{Damaged, Locked, Missing, StateFile};
+use crate::acceptance::{self, Acceptance};
+use crate::disk::{self, Damaged, Locked, Missing, StateFile};
 use crate::extended::Start;
 use crate::identity::Identity;
 use crate::log::{self, TOPIC};
@@ -28,9 +29,11 @@ pub(crate) struct Data {
     pub(crate) identity: Identity,
     pub(crate) positions: Positions,
     pub(crate) file: StateFile,
+    /// How this process has found the folder.
+    pub(crate) acceptance: Acceptance,
     /// Whether this process has found the folder unused.
-    pub(crate) is_new: bool,
-    folder: PathBuf,
+    is_new: bool,
+    pub(crate) folder: PathBuf,
     me: usize,
     missing: Missing,
     is_in_use: Mutex<bool>,
@@ -53,7 +56,7 @@ impl Data {
         );
         let run = process::random()?;
         let (locked, missing) = Locked::new(&folder)?;
-        let is_new = locked.is_unused();
+        let is_new = disk::is_unused(&folder);
         let is_recovered = recovery::split(&config.cluster).1.is_some();
         let identity = Identity::open(&folder, is_new, start, can_extend, is_recovered)
             .inspect_err(|_| missing.remove())?;
@@ -71,15 +74,36 @@ impl Data {
             );
         }
         let (positions, is_in_use) = (Positions::open(&folder, run, file.saves()), false.into());
-        let data =
-            Data { identity, positions, file, is_new, folder, me, missing, is_in_use, advice };
+        let acceptance = Acceptance::of(&folder, &positions);
+        let data = Data {
+            identity,
+            positions,
+            file,
+            acceptance,
+            is_new,
+            folder,
+            me,
+            missing,
+            is_in_use,
+            advice,
+        };
         Ok((Arc::new(data), disk))
     }
 
     /// Prepares the folder for the service's first save.
     pub(crate) fn begin_use(&self) -> Result<()> {
         *self.is_in_use.lock() = true;
-        self.file.recover()
+        self.file.recover()?;
+        self.accept()
+    }
+
+    /// Makes the folder private, and then removes the signs of a copy, since a change of mode looks like one.
+    pub(crate) fn accept(&self) -> Result<()> {
+        disk::make_private(&self.folder);
+        // The server keeps trying, and logs the error.
+        let _ = self.positions.save();
+        let place = self.folder.join(acceptance::FILE);
+        acceptance::record(&self.folder).with_context(|| format!("cannot save {}", place.display()))
     }
 
     /// Leaves the folder as this process found it, and runs `finish`.

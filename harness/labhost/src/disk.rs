@@ -18,6 +18,7 @@
 //! corruption can therefore be mistaken for an interrupted save. Like most databases, the format assumes that a write
 //! never changes bytes outside its range.
 
+mod access;
 mod change;
 mod folder;
 #[cfg(test)]
@@ -32,8 +33,9 @@ use anyhow::{Context as _, Result};
 use raftapi::harness::{Device as _, Disk as _, Write};
 use raftapi::{Persister, SnapshotWrite};
 
+pub(crate) use self::access::{copy_access, create_like, make_private};
 use self::folder::Folder;
-pub(crate) use self::folder::{CURRENT, Missing, USED, copy_access, create_like};
+pub(crate) use self::folder::{CURRENT, LOCK, Missing, USED, is_unused, replace};
 pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
 use crate::log;
@@ -59,11 +61,6 @@ impl Locked<'_> {
     pub(crate) fn new(path: &Path) -> Result<(Locked<'_>, Missing)> {
         let (folder, missing) = Folder::lock(path).with_context(|| path.display().to_string())?;
         Ok((Locked { path, folder }, missing))
-    }
-
-    /// Returns `true` if no server has saved anything here.
-    pub(crate) fn is_unused(&self) -> bool {
-        self.folder.is_unused()
     }
 
     /// Reads the state file, or creates it in an unused folder. Call [`StateFile::recover`] before the first save.

@@ -15,18 +15,22 @@ use crate::resp::{Reply, to_bytes};
 /// servers in one step, and sends no heartbeats during that step. The limit keeps the step short.
 const IN_FLIGHT: usize = 4 << 20;
 
+/// The lab's service does not distinguish an empty value from a missing key.
+pub(crate) const NO_EMPTY_VALUES: &str = "an empty value cannot be stored: use DEL to remove a key";
+
 /// An operation on a key.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Op {
     Get { key: String },
     Put { key: String, value: String },
     Append { key: String, value: String },
+    Delete { key: String },
 }
 
 impl Op {
     pub(crate) fn size(&self) -> usize {
         match self {
-            Op::Get { key } => key.len(),
+            Op::Get { key } | Op::Delete { key } => key.len(),
             Op::Put { key, value } | Op::Append { key, value } => key.len() + value.len(),
         }
     }
@@ -105,46 +109,66 @@ impl Executor {
     }
 }
 
+/// Redis replies to `APPEND` with the new length, and to `DEL` with the number of removed keys. The lab's clerk returns
+/// neither, and a separate read could see other clients' writes, so the reply is `OK`.
 fn execute_one(clerk: &mut dyn Clerk, op: &Op) -> Reply {
     match op {
-        Op::Get { key } => value_reply(clerk.get(key)),
-        Op::Put { key, value } => {
-            clerk.put(key, value);
-            Reply::OK
+        Op::Get { key } => return value_reply(clerk.get(key)),
+        Op::Append { key, value } if value.is_empty() => {
+            return length_reply(clerk.get(key).chars().count());
         }
-        Op::Append { key, value } => {
-            clerk.append(key, value);
-            // Redis replies with the new length, but the lab's `append` returns nothing. A separate read is needed, so
-            // the length may include later writes.
-            Reply::Integer(clerk.get(key).chars().count())
-        }
+        Op::Append { key, value } => clerk.append(key, value),
+        Op::Put { key, value } => clerk.put(key, value),
+        Op::Delete { key } => clerk.put(key, ""),
     }
+    Reply::OK
 }
 
 fn execute_batch(clerk: &mut BatchClerk, ops: Vec<Op>) -> Vec<Reply> {
-    let words = ops.into_iter().map(|op| match op {
-        Op::Get { key } => ("get", key, String::new()),
-        Op::Put { key, value } => ("put", key, value),
-        Op::Append { key, value } => ("append", key, value),
-    });
-    let batch: Vec<_> = words.collect();
-    let names: Vec<&str> = batch.iter().map(|(name, ..)| *name).collect();
-    let results = clerk(batch);
-    assert!(results.len() == names.len(), "`execute_batch` must return one result per operation");
-    let reply = |(name, result): (&str, Option<String>)| match (name, result) {
-        ("get", Some(value)) => value_reply(value),
-        ("get", None) => Reply::error("the results of this transaction are too large"),
-        ("append", length) => {
-            let length = length.and_then(|length| length.parse().ok());
-            Reply::Integer(length.expect("`execute_batch` must return a length for an append"))
-        }
-        _ => Reply::OK,
+    /// Converts the result of a step of the batch.
+    type ToReply = fn(Option<String>) -> Option<Reply>;
+    let (mut batch, mut converters) = (Vec::new(), Vec::new());
+    let mut push = |name, key, value, to_reply: ToReply| {
+        batch.push((name, key, value));
+        converters.push(to_reply);
     };
-    names.into_iter().zip(results).map(reply).collect()
+    for op in ops {
+        match op {
+            Op::Get { key } => push("get", key, String::new(), |value| {
+                let too_large = || Reply::error("the results of this transaction are too large");
+                Some(value.map_or_else(too_large, value_reply))
+            }),
+            Op::Put { key, value } => push("put", key, value, |_| Some(Reply::OK)),
+            Op::Append { key, value } => {
+                push("append", key, value, |result| Some(length_reply(length(result))));
+            }
+            Op::Delete { key } => {
+                // Appending nothing tells whether the key exists, without returning its value.
+                push("append", key.clone(), String::new(), |result| {
+                    Some(Reply::Integer(length(result).min(1)))
+                });
+                push("put", key, String::new(), |_| None);
+            }
+        }
+    }
+    let results = clerk(batch);
+    assert!(
+        results.len() == converters.len(),
+        "`execute_batch` must return one result per operation"
+    );
+    converters.into_iter().zip(results).filter_map(|(to_reply, result)| to_reply(result)).collect()
 }
 
-/// Converts a value to a reply. The lab's service does not distinguish an empty value from a missing key, so both are
-/// reported as nil.
+fn length(result: Option<String>) -> usize {
+    let length = result.and_then(|length| length.parse().ok());
+    length.expect("`execute_batch` must return a length for an append")
+}
+
+/// Redis would create an empty value if nothing is appended to a missing key.
+fn length_reply(length: usize) -> Reply {
+    if length == 0 { Reply::error(NO_EMPTY_VALUES) } else { Reply::Integer(length) }
+}
+
 fn value_reply(value: String) -> Reply {
     if value.is_empty() { Reply::Nil } else { Reply::Bulk(to_bytes(value)) }
 }

@@ -8,16 +8,17 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use labrpc::{ClientEnd, Service};
 use raftapi::harness::Disk as _;
-use raftapi::{ApplyMsg, Persister};
+use raftapi::{ApplyMsg, Persister, SnapshotWrite};
 use raftext::Extension;
 
+use crate::acceptance::{Acceptance, WAIVER};
 use crate::data::Data;
 use crate::extended::Start;
-use crate::log::{self, Complaints, TOPIC};
+use crate::log::{Complaints, TOPIC};
 use crate::net::{self, spawn_task};
 use crate::peers::{POOL, Peers};
 use crate::wire::{self, Gate, Member};
-use crate::{Address, Config, Event, recovery};
+use crate::{Config, Event, recovery};
 
 /// The longest that a starting server waits for a peer's verdict on its data, even if calls may take longer.
 /// A later verdict still stops it.
@@ -78,7 +79,7 @@ impl Host {
     pub fn listen(&self, gate: Option<Arc<Gate>>) -> Result<SocketAddr> {
         let (data, peers) = (Arc::clone(&self.data), Arc::clone(&self.peers));
         net::bind(self.address, peers.member.tls.as_ref())?;
-        let _ = self.greet_everyone(0).recv_timeout(VERDICTS);
+        self.await_verdicts();
         self.is_announced.store(true, Relaxed);
         data.positions.is_probing.store(false, SeqCst);
         let address = net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
@@ -88,6 +89,18 @@ impl Host {
         // A few attempts are enough, since a server that starts later greets this one.
         self.greet_everyone(10);
         Ok(address)
+    }
+
+    /// Exits if a peer that is up does not accept this server's data.
+    pub(crate) fn await_verdicts(&self) {
+        let _ = self.greet_everyone(0).recv_timeout(VERDICTS);
+    }
+
+    /// Returns a copy of the disk whose saves stay in memory.
+    pub(crate) fn disk_in_memory(&self) -> Arc<Persister> {
+        let copy = Persister::new();
+        copy.save(self.disk.read_raft_state(), SnapshotWrite::Replace(self.disk.read_snapshot()));
+        Arc::new(copy)
     }
 
     /// Greets each peer in the background, and returns a channel that closes when that is over. Followers do not call
@@ -135,45 +148,38 @@ impl Host {
         self.peers.local.get_or_init(|| service);
     }
 
-    /// Warns if this server is part of a majority before every initial member has seen its data folder.
-    pub(crate) fn warn_of_strangers(&self) {
-        let peers = Arc::clone(&self.peers);
-        labrt::thread::spawn(move || {
-            while !peers.has_leader() && strangers(&peers).next().is_some() {
-                labrt::time::sleep(Duration::from_millis(10));
+    /// Blocks until every member has accepted a folder that is new or a copy, so that a server that has lost data
+    /// cannot form a majority with servers that do not know it. The service must not run yet: its saves would hide the loss.
+    pub fn await_acceptance(&self) {
+        let (peers, data, complaints) = (&self.peers, &self.data, Complaints::default());
+        let mut awaited = peers.other_members();
+        let kind = match data.acceptance {
+            Acceptance::Accepted => return,
+            Acceptance::Copied => "copied or restored",
+            Acceptance::Unrecorded => {
+                awaited.retain(|peer| !peers.has_met(*peer));
+                "new"
             }
-            for (peer, _) in strangers(&peers).filter(|(peer, _)| peers.is_member(*peer)) {
-                log::warn(&format!(
-                    "warning: serves although S{peer} has never seen its data folder. If the cluster is not new and \
-                     this folder was emptied, acknowledged writes may be missing"
-                ));
-            }
-        });
-    }
-
-    /// Blocks until there is no stranger. If every server does this before it starts its service, one that has lost its
-    /// data can never form a majority with servers that do not remember it.
-    pub fn meet_everyone(&self) {
-        let complaints = Complaints::default();
-        while strangers(&self.peers).next().is_some() {
-            for (peer, address) in strangers(&self.peers) {
-                if let Err(error) = self.peers.greet(peer, address.clone()) {
-                    let error = wire::cause(&error);
-                    complaints.log(format!(
-                        "has a new data folder, and waits until every server has seen it; S{peer} at {address}: {error}"
-                    ));
-                    labrt::time::sleep(Duration::from_millis(50));
+        };
+        while !awaited.is_empty() {
+            awaited.retain(|&peer| {
+                let Err(error) = peers.greet_once(peer) else { return false };
+                let waiver = format!("{WAIVER}{peer}");
+ if data.folder.join(&waiver).exists() {
+                    tracing::warn!(target: TOPIC, "goes on without the verdict of S{peer}");
+                    return false;
                 }
-            }
+                let cause = wire::cause(&error);
+                complaints.log(format!("waits until every server has seen its {kind} data folder; S{peer}: {cause}"));
+                complaints.log(format!(
+                    "can go on without S{peer} if that server is gone for good, but may then undo acknowledged writes: \
+                     create the file `{waiver}` in its data folder"
+                ));
+                labrt::time::sleep(Duration::from_millis(50));
+                true
+            });
         }
     }
-}
-
-/// Returns the initial members with which this server has never exchanged data folder IDs.
-fn strangers(peers: &Peers) -> impl Iterator<Item = (usize, Address)> {
-    let Member { size, me, .. } = peers.member;
-    let strangers = (0..size).filter(move |&peer| peer != me && !peers.has_met(peer));
-    strangers.filter_map(|peer| Some((peer, peers.address(peer)?)))
 }
 
 /// Logs the snapshots that Raft delivers to the service, and optionally reports the commands to the supervisor.

@@ -3,17 +3,16 @@
 //! Each data folder gets a random ID, and each server remembers the IDs of its peers.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::disk::{CURRENT, create_like};
 use crate::extended::Start;
-use crate::process;
+use crate::{disk, process};
 
 const FILE: &str = "identity";
 const VERSION: u32 = 1;
@@ -141,7 +140,7 @@ impl Identity {
         let now = fs::read(&path).unwrap_or_default();
         let is_ours = parse(&now).is_ok_and(|record| record.id == self.id);
         match &self.found {
-            Some(found) if is_ours && *found != now => _ = write_bytes(&self.folder, found),
+            Some(found) if is_ours && *found != now => _ = disk::replace(&self.folder, FILE, found),
             None if is_ours => _ = fs::remove_file(path),
             _ => {}
         }
@@ -161,18 +160,7 @@ fn parse(bytes: &[u8]) -> Result<Record> {
 }
 
 fn write(folder: &Path, record: &Record) -> io::Result<()> {
-    write_bytes(folder, &serde_json::to_vec(record)?)
-}
-
-fn write_bytes(folder: &Path, bytes: &[u8]) -> io::Result<()> {
-    let draft = folder.join("identity.new");
-    let model = if folder.join(FILE).exists() { FILE } else { CURRENT };
-    let _ = fs::remove_file(&draft);
-    let mut file = create_like(&draft, &folder.join(model))?;
-    let written = file.write_all(bytes).and_then(|()| file.sync_all());
-    written.inspect_err(|_| _ = fs::remove_file(&draft))?;
-    fs::rename(draft, folder.join(FILE))?;
-    File::open(folder)?.sync_all()
+    disk::replace(folder, FILE, &serde_json::to_vec(record)?)
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@
 //! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
 //!   [`tls`].
 //! - [`disk`] writes Raft's persistent state and snapshots to disk. `data` stops a server that has
-//!   lost some of it, and `recovery` rebuilds a cluster from one folder.
+//!   lost some of it, `acceptance` holds back a copy, and `recovery` rebuilds a cluster from one folder.
 //! - [`resp`] implements the Redis protocol for clients, and [`http`] serves the metrics.
 //! - [`extended`] supports Lab 6 solutions: reads that bypass the log, batches and membership
 //!   changes.
@@ -25,6 +25,7 @@
 #![cfg(unix)]
 #![expect(clippy::missing_errors_doc, reason = "errors are messages for the user")]
 
+mod acceptance;
 mod address;
 mod budget;
 mod caller;
@@ -32,6 +33,7 @@ mod clients;
 mod command;
 mod config;
 mod data;
+mod departures;
 pub mod disk;
 mod executor;
 pub mod extended;
@@ -41,6 +43,7 @@ mod fuzz;
 mod host;
 pub mod http;
 mod identity;
+mod init;
 mod log;
 mod members;
 mod metrics;
@@ -62,6 +65,7 @@ pub mod wire;
 pub use address::Address;
 pub use config::{Config, read_toml};
 pub use host::Host;
+pub use init::{create_founder, init};
 pub use log::TOPIC;
 pub use server::serve;
 pub use status::{Event, Status};

@@ -162,34 +162,38 @@ pub fn listen(
     spawn: fn(Box<dyn FnOnce() + Send>),
     serve: impl Fn(&mut Connection) -> io::Result<()> + Send + Sync + 'static,
 ) -> Result<SocketAddr> {
-    listen_or_refuse(address, tls, spawn, b"", serve)
+    let listener = bind(address, tls.as_ref())?;
+    let address = listener.local_addr()?;
+    let accept = move || listener.accept().map(|(socket, from)| (socket, from, ()));
+    serve_each(address, accept, tls, spawn, b"", move |connection, ()| serve(connection))?;
+    Ok(address)
 }
 
-/// Like [`listen`], but sends `refusal` before closing a connection that exceeds the connection limit. With TLS, such
-/// a connection is closed without a message.
-pub(crate) fn listen_or_refuse(
+/// Like [`listen`], but gets each connection from `next`, with a value for `serve`. Sends `refusal` before closing a
+/// connection that exceeds the connection limit. With TLS, such a connection is closed without a message.
+pub(crate) fn serve_each<T: Send + 'static>(
     address: SocketAddr,
+    next: impl Fn() -> io::Result<(TcpStream, SocketAddr, T)> + Send + 'static,
     tls: Option<Tls>,
     spawn: fn(Box<dyn FnOnce() + Send>),
     refusal: &'static [u8],
-    serve: impl Fn(&mut Connection) -> io::Result<()> + Send + Sync + 'static,
-) -> Result<SocketAddr> {
+    serve: impl Fn(&mut Connection, T) -> io::Result<()> + Send + Sync + 'static,
+) -> Result<()> {
     let refusal = if tls.is_some() { b"" } else { refusal };
-    let listener = bind(address, tls.as_ref())?;
-    let address = listener.local_addr()?;
-    let handle = Arc::new(move |socket| serve(&mut accept(socket, tls.as_ref(), HANDSHAKE)?));
+    let handle =
+        Arc::new(move |socket, value| serve(&mut accept(socket, tls.as_ref(), HANDSHAKE)?, value));
     let complaints = Arc::new(Complaints::default());
     let accept = move || loop {
-        match listener.accept() {
-            Ok((mut socket, _)) if Arc::strong_count(&handle) > MAX_CONNECTIONS => {
+        match next() {
+            Ok((mut socket, ..)) if Arc::strong_count(&handle) > MAX_CONNECTIONS => {
                 // This does not block, because the send buffer of a new socket has room for the message.
                 let _ = socket.write_all(refusal);
                 complaints.log(format!("refuses more than {MAX_CONNECTIONS} connections"));
             }
-            Ok((socket, from)) => {
+            Ok((socket, from, value)) => {
                 let (handle, complaints) = (Arc::clone(&handle), Arc::clone(&complaints));
                 spawn(Box::new(move || {
-                    if let Err(error) = handle(socket).map_err(tls::explain)
+                    if let Err(error) = handle(socket, value).map_err(tls::explain)
                         && error.kind() == ErrorKind::InvalidData
                     {
                         complaints.log(format!("refuses {}: {error}", from.ip()));
@@ -207,8 +211,7 @@ pub(crate) fn listen_or_refuse(
         let _ = started.send(());
         accept();
     }));
-    has_started.recv().with_context(|| format!("cannot start a thread to listen on {address}"))?;
-    Ok(address)
+    has_started.recv().with_context(|| format!("cannot start a thread to listen on {address}"))
 }
 
 pub(crate) fn bind(address: SocketAddr, tls: Option<&Tls>) -> Result<TcpListener> {

@@ -128,8 +128,9 @@ impl Peers {
         })
     }
 
-    pub(crate) fn is_member(&self, server: usize) -> bool {
-        self.others[server].lock().is_member
+    pub(crate) fn other_members(&self) -> Vec<usize> {
+        let others = (0..self.others.len()).filter(|server| *server != self.member.me);
+        others.filter(|server| self.others[*server].lock().is_member).collect()
     }
 
     pub(crate) fn address(&self, server: usize) -> Option<Address> {
@@ -185,11 +186,6 @@ impl Peers {
         let caller = callers.next().filter(|_| callers.next().is_none())?;
         let since = self.others[caller].lock().calling_since?;
         (since.elapsed() > 2 * SILENCE).then_some(ServerId(caller))
-    }
-
-    /// Returns `true` if this server leads, or seems to follow.
-    pub(crate) fn has_leader(&self) -> bool {
-        self.leads.load(Relaxed) || self.steady_caller().is_some()
     }
 
     /// Returns `false` if Raft's most recent call to `server` failed.

@@ -4,20 +4,20 @@
 //! message, and remember those of their peers. **A server is behind if it started below a position that a peer saw in
 //! one of its earlier runs.**
 //!
-//! The positions of peers are saved without a sync, as a [`frame`] with the number 1. Losing them can hide a server
+//! The positions of peers are saved ten times a second, as a [`frame`] with the number 1. Losing them can hide a server
 //! that is behind, but cannot accuse a healthy one.
 //!
 //! A backup from before this file existed leaves it in place when it is unpacked over the folder, and its positions would
 //! then accuse healthy peers. So version 2 adds a second frame, with a random *stamp* and this server's own position. The
-//! file counts only if the stamp is also in the file `used`, which such a backup empties. Only release 2027.4 reads the
-//! position. It must not be compared with the state file's: a backup of a running server copies the two files at different
-//! moments, and such backups are the ones to refuse. Release 2027.3 reads only the first frame, so a downgraded server
-//! still remembers its peers.
+//! file counts only if the stamp is also in the file `used`, which such a backup empties. The position only tells
+//! that the folder [was restored](crate::acceptance), and must not invalidate the file: a backup of a running server copies
+//! its files at different moments, and such backups are the ones to refuse. Release 2027.3 reads only the first frame, so a
+//! downgraded server still remembers its peers.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -25,11 +25,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::disk::USED;
+use crate::disk::{CURRENT, USED, create_like};
 use crate::frame;
 
 const FILE: &str = "positions";
 const VERSION: u64 = 2;
+
+/// The most by which a write leaves a file's change time ahead of its modification time, in milliseconds.
+const SAME_TIME_MS: i64 = 50;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Position {
@@ -68,7 +71,10 @@ pub(crate) struct Positions {
     durable: Arc<AtomicU64>,
     pub(crate) is_probing: AtomicBool,
     seen: Mutex<Seen>,
-    saved: Mutex<Seen>,
+    /// This server's position according to the file, when the process started.
+    recorded: u64,
+    /// What this process has last written.
+    saved: Mutex<Option<(Seen, u64)>>,
 }
 
 impl Positions {
@@ -79,7 +85,7 @@ impl Positions {
     ) -> Positions {
         let stamp = read_stamp(folder).unwrap_or(run);
         let bytes = fs::read(folder.join(FILE)).unwrap_or_default();
-        let seen = parse(&bytes, stamp).unwrap_or_default();
+        let (seen, recorded) = parse(&bytes, stamp).unwrap_or_default();
         Positions {
             folder: folder.to_owned(),
             stamp,
@@ -87,9 +93,20 @@ impl Positions {
             start,
             durable,
             is_probing: true.into(),
-            saved: Mutex::new(seen.clone()),
+            recorded,
+            saved: Mutex::default(),
             seen: Mutex::new(seen),
         }
+    }
+
+    /// Returns `true` if the state file is older than this file, or a tool has set this file's modification time back.
+    pub(crate) fn looks_restored(&self) -> bool {
+        let is_backdated = fs::metadata(self.folder.join(FILE)).is_ok_and(|file| {
+            let (seconds, nanos) =
+                (file.ctime() - file.mtime(), file.ctime_nsec() - file.mtime_nsec());
+            1000 * seconds + nanos / 1_000_000 > SAME_TIME_MS
+        });
+        is_backdated || self.start < self.recorded
     }
 
     pub(crate) fn saves(&self) -> u64 {
@@ -115,20 +132,21 @@ impl Positions {
         }
     }
 
-    /// Writes the positions of the peers, if they have changed.
+    /// Writes the positions, unless this process has written the same ones before.
     pub(crate) fn save(&self) -> io::Result<()> {
-        let (mut saved, seen) = (self.saved.lock(), self.seen.lock().clone());
-        if *saved != seen {
+        let (mut saved, now) = (self.saved.lock(), (self.seen.lock().clone(), self.saves()));
+        if saved.as_ref() != Some(&now) {
             if read_stamp(&self.folder) != Some(self.stamp) {
                 fs::write(self.folder.join(USED), self.stamp.to_string())?;
             }
-            let mut bytes = frame::encode(1, &[&labgob::to_bytes(&seen)])?;
-            bytes
-                .extend(frame::encode(VERSION, &[&labgob::to_bytes(&(self.stamp, self.saves()))])?);
+            let mut bytes = frame::encode(1, &[&labgob::to_bytes(&now.0)])?;
+            bytes.extend(frame::encode(VERSION, &[&labgob::to_bytes(&(self.stamp, now.1))])?);
             let path = self.folder.join(FILE);
-            let file = File::options().write(true).create(true).truncate(false).open(path)?;
+            let file = File::options().write(true).open(&path);
+            let file = file.or_else(|_| create_like(&path, &self.folder.join(CURRENT)))?;
             file.write_all_at(&bytes, 0)?;
-            *saved = seen;
+            file.sync_data()?;
+            *saved = Some(now);
         }
         Ok(())
     }
@@ -138,15 +156,16 @@ fn read_stamp(folder: &Path) -> Option<u64> {
     fs::read_to_string(folder.join(USED)).ok()?.parse().ok()
 }
 
-/// Returns `None` if the file is damaged, or does not belong to a folder with this stamp.
-fn parse(bytes: &[u8], stamp: u64) -> Option<Seen> {
+/// Returns the positions of the peers and of this server. Returns `None` if the file is damaged, or does not belong to a
+/// folder with this stamp.
+fn parse(bytes: &[u8], stamp: u64) -> Option<(Seen, u64)> {
     let (mut rest, mut seen, mut body) = (bytes, Vec::new(), Vec::new());
     frame::read(&mut rest, bytes.len(), &mut seen).ok().filter(|number| *number == 1)?;
-    if let Ok(VERSION) = frame::read(&mut rest, bytes.len(), &mut body) {
-        let (its_stamp, _saves): (u64, u64) = labgob::from_bytes(&body).ok()?;
-        (its_stamp == stamp).then_some(())?;
-    }
-    labgob::from_bytes(&seen).ok()
+    let (its_stamp, saves) = match frame::read(&mut rest, bytes.len(), &mut body) {
+        Ok(VERSION) => labgob::from_bytes(&body).ok()?,
+        _ => (stamp, 0),
+    };
+    (its_stamp == stamp).then_some((labgob::from_bytes(&seen).ok()?, saves))
 }
 
 #[cfg(test)]

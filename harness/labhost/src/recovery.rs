@@ -12,7 +12,7 @@ mod view;
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,10 +21,10 @@ use std::time::UNIX_EPOCH;
 use anyhow::{Context as _, Result, ensure};
 use labrt::node::Node;
 use raftapi::harness::system::System;
-use raftapi::{Persister, ServerId, SnapshotWrite, Term};
+use raftapi::{ServerId, Term};
 
 use self::view::{Log, is_candidate, shows_entries};
-use crate::disk::{CURRENT, copy_access, create_like};
+use crate::disk::{self, CURRENT, copy_access, create_like};
 use crate::extended::{Lab6, Start};
 use crate::peers::{POOL, Peers};
 use crate::server::{Running, start_server};
@@ -131,6 +131,7 @@ pub fn recover(system: System, lab6: Option<Lab6>, config: Config) -> Result<Str
         }
         renamed?;
         identity.forget_peers().context("cannot save `identity`")?;
+        host.data.accept()?;
         let warning = log.last.map_or(format!("\nWarning: {NO_LOG}."), |_| String::new());
         let flag = if identity.is_extended { "" } else { " --no-extensions" };
         Ok(format!(
@@ -154,13 +155,12 @@ fn examine(
 ) -> Result<String> {
     let main = move || {
         let remedy = "Otherwise, stop all servers and try again, or choose another folder";
+        let place = config.data.display();
+        ensure!(!disk::is_unused(&config.data), "{place} holds no data");
         let mut host = Host::open(&config, Start::AsBefore, lab6.map(|lab6| lab6.parts), remedy)?;
-        ensure!(!host.data.is_new, "{} holds no data", config.data.display());
         exit_on_panic(&host, &config.data);
-        let (memory, saved) = (Persister::new(), host.disk.read_raft_state());
-        memory.save(saved.clone(), SnapshotWrite::Replace(host.disk.read_snapshot()));
-        let has_snapshot = memory.snapshot_size() > 0;
-        host.disk = Arc::new(memory);
+        host.disk = host.disk_in_memory();
+        let (saved, has_snapshot) = (host.disk.read_raft_state(), host.disk.snapshot_size() > 0);
         host.peers.is_mute.store(true, Relaxed);
         let lab6 = lab6.filter(|_| host.data.identity.is_extended);
         let server = start_server(system, lab6, &host, None).0;
@@ -207,7 +207,7 @@ fn exit_on_panic(host: &Host, folder: &Path) {
 fn copy_files(folder: &Path, copy: &Path) -> std::io::Result<()> {
     let draft = folder.join("before-recovery.new");
     let _ = fs::remove_dir_all(&draft);
-    fs::create_dir(&draft)?;
+    fs::DirBuilder::new().mode(0o700).create(&draft)?;
     let fill = || {
         let directory = File::open(&draft)?;
         for name in ["identity", CURRENT] {

@@ -5,12 +5,16 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use labrpc::Service;
+use labrpc::harness::{Transport, client_end};
+use labrpc::{NoReply, Service};
+use labrt::node::Node;
 use raftapi::harness::system::{RaftServer, System};
 use raftapi::{RaftView, Term};
-use raftext::{Extension, Options};
+use raftext::{Configuration, Extension, Options};
 
+use crate::acceptance::{self, Acceptance};
 use crate::clients::Clients;
+use crate::departures::Departures;
 use crate::executor::{Executor, NewClerk};
 use crate::extended::{ExtendedServer, Lab6, Relay, Start, Startup};
 use crate::host::Host;
@@ -63,13 +67,25 @@ fn tune_allocator() {
 #[cfg(not(target_env = "gnu"))]
 fn tune_allocator() {}
 
-fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Result<()> {
-    let remedy = format!(
+/// Tells the operator what to do about a server that has lost its data.
+pub(crate) fn remedy(config: &Config) -> String {
+    format!(
         "If a recovery has renamed the cluster from {:?}, give this server the new `cluster` name and an empty folder. \
          Otherwise, with a majority and Lab 6, replace it: run `raftd member remove {}`, start `raftd serve --join` with a \
          new server number N and an empty data directory, then run `raftd member add N ADDRESS`. Failing that, stop all \
          servers, find the newest folder or backup with `raftd inspect`, and run `raftd recover` on it",
         config.cluster, config.me
+    )
+}
+
+fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Result<()> {
+    let remedy = remedy(config);
+    let may_be_blank = start == Start::Join || recovery::split(&config.cluster).1.is_some();
+    ensure!(
+        may_be_blank || !acceptance::is_blank(&config.data),
+        "{} is missing or empty. If it was moved or is not mounted, put it back. If the whole cluster is new, run \
+         `raftd init` once for each server, but never for one that has run before. {remedy}",
+        config.data.display()
     );
     let host = Host::open(config, start, lab6.map(|lab6| lab6.parts), &remedy)?;
     let (peers, tls) = (&host.peers, host.peers.member.tls.clone());
@@ -81,8 +97,17 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
         net::bind(address, tls.as_ref())?;
     }
     let for_servers = host.listen(None)?;
-    host.begin_use(|| 0)?;
     let lab6 = lab6.filter(|_| host.data.identity.is_extended);
+    if host.data.acceptance == Acceptance::Copied {
+        if config.supervised {
+            Event::Waiting(for_servers).print();
+        }
+        if let Some(members) = lab6.and_then(|lab6| saved_members(lab6, &host)) {
+            peers.follow(&members);
+        }
+        host.await_acceptance();
+    }
+    host.begin_use(|| 0)?;
     let has = |part| lab6.is_some_and(|lab6| lab6.parts.contains(&part));
     let limit = Some(config.max_raft_state.unwrap_or(Config::MAX_RAFT_STATE)).filter(|n| *n > 0);
     let (server, service, members) = start_server(system, lab6, &host, limit);
@@ -111,9 +136,11 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
     // As late as possible, so that a signal ends the process even if the lab's code hangs during startup.
     let stop = StopSignal::install()?;
     let shared = Arc::clone(&clients);
-    let serve = move |to: &mut _| shared.serve(to);
-    let for_clients =
-        net::listen_or_refuse(for_clients, tls.clone(), spawn_task, TOO_MANY_CLIENTS, serve)?;
+    let listener = net::bind(for_clients, tls.as_ref())?;
+    let (for_clients, departures) = (listener.local_addr()?, Departures::new(listener)?);
+    let (accept, serve) =
+        (move || departures.accept(), move |to: &mut _, ticket| shared.serve(to, ticket));
+    net::serve_each(for_clients, accept, tls.clone(), spawn_task, TOO_MANY_CLIENTS, serve)?;
     if let Some(address) = config.metrics {
         let metrics = Arc::clone(&clients.metrics);
         let address = net::listen(address, tls, spawn_task, move |to| metrics.serve(to))?;
@@ -123,9 +150,7 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
     if config.supervised {
         Event::Ready(for_servers, for_clients).print();
     }
-    if recovery::split(&config.cluster).1.is_none() {
-        host.warn_of_strangers();
-    } else if host.data.identity.is_copying() {
+    if host.data.identity.is_copying() {
         tracing::info!(target: TOPIC, "cannot be elected until it has copied the data that `raftd recover` kept");
     }
     let logged = watched.clone();
@@ -192,6 +217,29 @@ pub(crate) fn start_server(
     let handler = Arc::clone(&members);
     let service = server.service().on(move |request| handler.step(&request));
     (Running::Extended(server), service, Some(members))
+}
+
+/// Returns the members according to the saved log. Only the solution can decode that, so it runs briefly on a copy.
+fn saved_members(lab6: Lab6, host: &Host) -> Option<Configuration> {
+    struct Nowhere;
+    impl Transport for Nowhere {
+        fn call(&self, _: &str, _: &[u8]) -> Result<Vec<u8>, NoReply> {
+            labrt::time::sleep(POLL);
+            Err(NoReply)
+        }
+    }
+    let startup = Startup {
+        peers: host.ends().iter().map(|_| client_end("nowhere", Arc::new(Nowhere))).collect(),
+        me: host.peers.member.me,
+        persister: host.disk_in_memory(),
+        max_raft_state: None,
+        options: Options::new(host.peers.member.size),
+        relay: Arc::default(),
+    };
+    let node = Node::new("copy");
+    let view = node.run(|| (lab6.server)(startup).extended_view());
+    node.kill();
+    Some(view.ok()??.configuration)
 }
 
 fn shut_down(successors: Option<Arc<Members>>, clients: &Clients) -> ! {

@@ -32,16 +32,16 @@ use parking_lot::Mutex;
 pub use self::gate::Gate;
 use self::gate::Standing;
 use self::link::Link;
-use crate::Address;
 use crate::data::Data;
 use crate::frame::invalid;
 use crate::log::{self, Complaints};
 use crate::net::Connection;
 use crate::socket::GiveUp;
 use crate::tls::{self, Tls};
+use crate::{Address, caller};
 
-/// The default value of [`Member::max_message`], in bytes.
-pub const MAX_MESSAGE: usize = 256 << 20;
+/// The default value of [`Member::max_message`], in bytes: all that fits into a frame beside the sender's position.
+pub const MAX_MESSAGE: usize = u32::MAX as usize - size_of::<u64>();
 
 /// The transfer rate that timeouts allow for. A call's timeout grows by `request size / BYTES_PER_SECOND` seconds,
 /// because the server may have to save the data.
@@ -274,6 +274,7 @@ impl Peer {
         if answered.is_err() {
             // The rest of this request would compete with its retry.
             connection.get_mut().socket().discard_unsent();
+            caller::note_lost_reply();
         }
         match answered {
             Ok(answered) if answered == number => {}

@@ -63,7 +63,8 @@ struct Process {
 }
 
 impl Cluster {
-    /// Starts all servers, keeping any data that is already in the folder. Does not wait for them to be ready.
+    /// Starts all servers, keeping any data that is already in the folder. Initializes them only if none has ever run, since
+    /// a missing data folder may be a lost one. Does not wait for them to be ready.
     pub fn start(options: Options) -> Result<Cluster> {
         // Refuse to change the size: new servers would have no data, and could form a majority without the old ones.
         if let Ok(size) = fs::read_to_string(options.folder.join("size")) {
@@ -75,7 +76,13 @@ impl Cluster {
             );
         }
         folder::ensure_unedited(&options.folder, options.servers)?;
-        Cluster::prepare(options, 0).and_then(|cluster| cluster.heal().map(|()| cluster))
+        let cluster = Cluster::prepare(options, 0)?;
+        let has_run =
+            |server| ["", ".log"].iter().any(|ending| cluster.path(server, ending).exists());
+        if !cluster.servers().any(has_run) {
+            cluster.init()?;
+        }
+        cluster.heal().map(|()| cluster)
     }
 
     /// Like [`start`](Self::start), but deletes the data and logs of an earlier cluster first.
@@ -97,7 +104,12 @@ impl Cluster {
                 fs::remove_dir_all(cluster.path(server, ""))?;
             }
         }
+        cluster.init()?;
         cluster.heal().map(|()| cluster)
+    }
+
+    fn init(&self) -> Result<()> {
+        (0..self.founders).try_for_each(|server| labhost::create_founder(&self.path(server, "")))
     }
 
     fn prepare(options: Options, spares: usize) -> Result<Cluster> {
@@ -221,7 +233,7 @@ impl Cluster {
             let known = &mut self.state.lock().servers[server];
             known.paused = signal == Signal::SIGSTOP;
             if signal == Signal::SIGKILL {
-                known.addresses = None;
+                (known.addresses, known.waits_at) = (None, None);
             }
             // The PID cannot have been reused, because the child has not been reaped yet.
             let _ = signal::kill(Pid::from_raw(child.id().cast_signed()), signal);

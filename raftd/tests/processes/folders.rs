@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use labreal::Cluster;
 
-use crate::{call, cluster, eventually, raftd};
+use crate::members::member;
+use crate::{call, cluster, eventually, extended, options, raftd};
 
 pub(crate) fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -30,6 +33,21 @@ fn refusal(cluster: &Cluster) -> String {
     let words = eventually(|| cluster.ensure_running().err()).to_string();
     cluster.kill(0);
     words
+}
+
+/// Runs a line of the shell in the cluster's folder.
+fn shell(cluster: &Cluster, line: &str) {
+    let folder = cluster.path(0, "").with_file_name("");
+    assert!(Command::new("sh").args(["-ec", line]).current_dir(folder).status().unwrap().success());
+}
+
+/// Starts S0, and waits until it asks for the verdict of `peer`.
+fn waits_for(cluster: &Cluster, peer: usize) {
+    fs::write(cluster.path(0, ".log"), "").unwrap();
+    cluster.revive(0).unwrap();
+    let advice = format!("accept-without-S{peer}");
+    eventually(|| fs::read_to_string(cluster.path(0, ".log")).unwrap().find(&advice));
+    assert_eq!(cluster.address(0), None);
 }
 
 #[test]
@@ -57,7 +75,7 @@ fn a_restored_folder_is_refused_until_the_latest_is_back() {
     );
 
     restore(&latest);
-    cluster.revive(0).unwrap();
+    cluster.heal().unwrap();
     assert_eq!(call(&cluster, 0, &["GET", "k"]), "new");
 }
 
@@ -109,10 +127,17 @@ fn a_folder_that_was_moved_can_be_put_back() {
         cluster.revive(server).unwrap();
     }
     call(&cluster, 1, &["GET", "k"]);
+    let settings = fs::read_to_string(cluster.path(0, ".toml")).unwrap();
+    fs::write(cluster.path(0, ".toml"), settings.replace("_ms = 1000", "_ms = 100000")).unwrap();
+    eventually(|| cluster.address(2));
     let (folder, elsewhere) = (cluster.path(0, ""), cluster.path(0, ".moved"));
     let _ = fs::remove_dir_all(&elsewhere);
     fs::rename(&folder, &elsewhere).unwrap();
-    assert!(refusal(&cluster).contains("previously ran with different data"));
+    let words = refusal(&cluster);
+    assert!(words.contains("is missing or empty") && words.contains("raftd recover"), "{words}");
+    let words = raftd(&["init", cluster.path(0, ".toml").to_str().unwrap()]);
+    assert!(words.contains("S2 reports that S0 previously ran"), "{words}");
+    assert!(words.contains("raftd member remove 0"), "{words}");
     assert!(!folder.exists());
     fs::rename(elsewhere, folder).unwrap();
     cluster.kill(2);
@@ -135,7 +160,8 @@ fn a_start_that_fails_changes_nothing() {
         (name, "S0", "--extensions", "cannot listen"),
         ("cluster = 'other'", "S0", "--extensions", "it belongs to"),
         (name, "S0", "--join", "requires an empty"),
-        (name, "new/S0", "--extensions", "cannot listen"),
+        (name, "new/S0", "--join", "cannot listen"),
+        (name, "new/S0", "--extensions", "raftd init"),
     ] {
         let rest =
             format!("servers = ['127.0.0.1:0']\nme = 0\nclients = '{clients}'\ndata = '{data}'");
@@ -147,18 +173,86 @@ fn a_start_that_fails_changes_nothing() {
 }
 
 #[test]
-fn a_majority_of_new_folders_warns() {
-    let cluster = acquainted("emptied");
+fn only_init_and_a_wholly_new_cluster_create_a_founder() {
+    let cluster = cluster("founder", 1);
+    call(&cluster, 0, &["SET", "k", "old"]);
+    let (folder, file) = (cluster.path(0, ""), cluster.path(0, ".toml"));
+    drop(cluster);
+    let init = || raftd(&["init", file.to_str().unwrap()]);
+    assert!(init().contains("already initialized"));
+
+    fs::remove_dir_all(folder).unwrap();
+    let cluster = Cluster::start(options("founder", 1)).unwrap();
+    assert!(refusal(&cluster).contains("is missing or empty"));
+    assert_eq!(init(), "");
+    assert!(init().contains("already initialized"));
+    cluster.revive(0).unwrap();
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "");
+}
+
+#[test]
+fn a_copy_saves_nothing_until_the_only_witness_is_back() {
+    let cluster = acquainted("witness");
     cluster.kill_all();
+    shell(&cluster, "rm -rf backup; cp -Rp S0 backup");
     for server in [0, 1] {
-        fs::remove_dir_all(cluster.path(server, "")).unwrap();
         cluster.revive(server).unwrap();
     }
-    for server in [0, 1] {
-        eventually(|| {
-            fs::read_to_string(cluster.path(server, ".log"))
-                .ok()?
-                .find("although S2 has never seen")
-        });
+    call(&cluster, 0, &["SET", "k", "new"]);
+    cluster.kill(0);
+    cluster.pause(1);
+    shell(&cluster, "rm -r S0; cp -Rp backup S0");
+    let state = || fs::read(cluster.path(0, "/state")).unwrap();
+    let before = state();
+    cluster.revive(2).unwrap();
+    for _ in 0..2 {
+        waits_for(&cluster, 1);
+        cluster.kill(0);
     }
+    cluster.revive(1).unwrap();
+    assert!(refusal(&cluster).contains("older copy"));
+    assert!(state() == before);
+}
+
+#[test]
+fn a_moved_server_waits_once_and_only_for_members_that_are_not_gone() {
+    let cluster = extended("copied", 3, 0);
+    cluster.kill(2);
+    member(&cluster, &["remove", "2"]);
+    call(&cluster, 0, &["SET", "k", "v"]);
+    cluster.kill_all();
+    let copy = "cp -Rp S0 copy; rm -r S0; mv copy S0";
+    shell(&cluster, copy);
+    waits_for(&cluster, 1);
+    cluster.revive(1).unwrap();
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "v");
+
+    cluster.kill_all();
+    shell(&cluster, copy);
+    waits_for(&cluster, 1);
+    fs::write(cluster.path(0, "/accept-without-S1"), "").unwrap();
+    for _ in 0..2 {
+        eventually(|| cluster.address(0));
+        cluster.kill(0);
+        cluster.revive(0).unwrap();
+    }
+    assert!(!cluster.path(0, "/accept-without-S1").exists());
+}
+
+#[test]
+fn default_modes_become_private_and_others_stay() {
+    let cluster = cluster("modes", 1);
+    let mode = |name| fs::metadata(cluster.path(0, name)).unwrap().permissions().mode() & 0o777;
+    let modes_after = |change| {
+        cluster.kill(0);
+        shell(&cluster, change);
+        cluster.revive(0).unwrap();
+        call(&cluster, 0, &["SET", "k", "v"]);
+        ["", "/state", "/identity", "/positions"].map(mode)
+    };
+    assert_eq!(modes_after("true"), [0o700, 0o600, 0o600, 0o600]);
+    assert_eq!(modes_after("chmod 755 S0; chmod 644 S0/*"), [0o700, 0o600, 0o600, 0o600]);
+    assert_eq!(modes_after("chmod 750 S0; chmod 640 S0/state"), [0o750, 0o640, 0o600, 0o600]);
+    let shared = modes_after("touch S0/notes; chmod 755 S0; chmod 644 S0/*");
+    assert_eq!((shared, mode("/notes")), ([0o755, 0o600, 0o600, 0o600], 0o644));
 }

@@ -92,9 +92,9 @@ fn converse(cluster: &Cluster, label: &str, request: &[u8]) -> String {
 #[test]
 fn each_port_speaks_its_protocol() {
     let cluster = cluster("ports", 1);
-    let commands = b"PING\r\nget k\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\n\xff\0\r\nAPPEND k x\r\nGET k\r\nDEL k\r\nQUIT\r\n";
+    let commands = b"PING\r\nget k\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\n\xff\0\r\nAPPEND k x\r\nGET k\r\nTTL k\r\nQUIT\r\n";
     let replies =
-        r"+PONG\r\n$-1\r\n+OK\r\n:3\r\n$3\r\n\xff\x00x\r\n-ERR unknown command \'del\'\r\n+OK\r\n";
+        r"+PONG\r\n$-1\r\n+OK\r\n+OK\r\n$3\r\n\xff\x00x\r\n-ERR unknown command \'ttl\'\r\n+OK\r\n";
     assert_eq!(converse(&cluster, "clients at ", commands), replies);
     let head = converse(&cluster, "metrics at ", b"HEAD /metrics HTTP/1.1\r\n\r\n");
     assert!(head.starts_with("HTTP/1.1 200") && head.ends_with(r"\r\n\r\n"), "{head}");
@@ -120,8 +120,8 @@ fn writes_through_any_server_survive_a_power_loss() {
     let cluster = cluster("power", 3);
     let address = |server| eventually(|| cluster.address(server)).to_string();
     for server in cluster.servers() {
-        let length = raftd(&["append", "k", &server.to_string(), "--server", &address(server)]);
-        assert_eq!(length, format!("{}\n", server + 1));
+        let reply = raftd(&["append", "k", &server.to_string(), "--server", &address(server)]);
+        assert_eq!(reply, "OK\n");
     }
     cluster.lose_power().unwrap();
     cluster.heal().unwrap();

@@ -64,7 +64,7 @@ fn a_transaction_is_one_entry_or_none() {
     // On a busy machine, the clerk may send it twice.
     assert!(figure(&cluster, 0, "last_index") < before + 3);
 
-    let answer = replies(&cluster, &["MULTI", "SET k c", "DEL k", "EXEC", "GET k"]);
+    let answer = replies(&cluster, &["MULTI", "SET k c", "TTL k", "EXEC", "GET k"]);
     assert!(answer.ends_with("-EXECABORT Transaction discarded because of previous errors|$2|ab|"));
     let answer = replies(&cluster, &["MULTI", "SET k d", "DISCARD", "EXEC", "GET k"]);
     assert_eq!(answer, "+OK|+QUEUED|+OK|-ERR EXEC without MULTI|$2|ab|");
@@ -99,9 +99,22 @@ fn without_lab_6_no_command_of_a_transaction_is_executed() {
 }
 
 #[test]
+fn an_empty_value_is_refused_and_no_count_is_a_guess() {
+    const REFUSAL: &str = "-ERR an empty value cannot be stored: use DEL to remove a key";
+    let lines =
+        ["APPEND k ab", "SET k ''", "APPEND k ''", "DEL k", "GET k", "DEL k", "APPEND k ''"];
+    let plain = replies(&cluster("empty", 1), &lines);
+    assert_eq!(plain, format!("+OK|{REFUSAL}|:2|+OK|$-1|+OK|{REFUSAL}|"));
+    let cluster = extended("empty-6", 1, 0);
+    assert_eq!(replies(&cluster, &lines), format!(":2|{REFUSAL}|:2|:1|$-1|:0|{REFUSAL}|"));
+    let answer = replies(&cluster, &["MULTI", "SET k a", "DEL k", "GET k", "EXEC"]);
+    assert!(answer.ends_with("*3|+OK|:1|$-1|"), "{answer}");
+}
+
+#[test]
 fn pipelined_writes_keep_their_order_and_share_saves() {
     let cluster = extended("pipeline", 1, 0);
-    call(&cluster, 0, &["SET", "k", ""]);
+    call(&cluster, 0, &["DEL", "k"]);
     let before = figure(&cluster, 0, "saves_total");
     let lines: Vec<String> = (0..500).map(|n| format!("APPEND k {}", n % 10)).collect();
     let answer = replies(&cluster, &lines.iter().map(String::as_str).collect::<Vec<_>>());

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
 
+use labhost::resp;
 use labreal::Cluster;
 
 use crate::{call, cluster, eventually, extended};
@@ -58,21 +59,27 @@ fn the_command_of_a_client_that_has_left_is_not_retried() {
     );
 
     cluster.heal().unwrap();
-    assert_eq!(call(&cluster, 0, &["APPEND", "k", "y"]), "1");
+    call(&cluster, 0, &["APPEND", "k", "y"]);
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "y");
 }
 
 #[test]
-fn a_server_that_has_lost_its_data_stops_and_says_what_to_do() {
-    let cluster = cluster("lost", 2);
-    call(&cluster, 0, &["SET", "k", "v"]);
-    cluster.kill(1);
-    fs::remove_dir_all(cluster.path(1, "")).unwrap();
-    // The second time, it has the data of the first.
-    for _ in 0..2 {
-        cluster.revive(1).unwrap();
-        let last_words = eventually(|| cluster.ensure_running().err()).to_string();
-        assert!(last_words.contains("S0 reports that S1 previously ran"), "{last_words}");
-        assert!(last_words.contains("raftd member remove 1"), "{last_words}");
-        assert!(last_words.contains("raftd recover"), "{last_words}");
+fn the_write_of_a_client_that_has_left_does_not_undo_a_later_one() {
+    let cluster = extended("overtaken", 1, 0);
+    let mut open = eventually(|| cluster.connect(0).ok());
+    resp::call(&mut open, &["SET", "k", "first"]).unwrap();
+    let address = cluster.address(0).unwrap();
+    for _ in 0..10 {
+        // The server finds all these commands at once, most of them on connections that it has yet to accept.
+        cluster.pause(0);
+        for _ in 0..20 {
+            TcpStream::connect(address).unwrap().write_all(b"SET k abandoned\r\n").unwrap();
+        }
+        open.get_mut().send(b"SET k later\r\n").unwrap();
+        cluster.revive(0).unwrap();
+        resp::read_reply(&mut open).unwrap().unwrap();
+        for _ in 0..20 {
+            assert_eq!(call(&cluster, 0, &["GET", "k"]), "later");
+        }
     }
 }

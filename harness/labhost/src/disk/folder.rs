@@ -1,11 +1,13 @@
 //! The file system operations that the store uses. Tests replace them with a model that loses and tears writes.
 
 use std::fs::{self, File, TryLockError};
-use std::io;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, fchown};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
+
+use super::create_like;
 
 pub(crate) const CURRENT: &str = "state";
 
@@ -16,20 +18,23 @@ const DRAFT: &str = "state.new";
 /// stamp of [`positions`](crate::positions).
 pub(crate) const USED: &str = "used";
 
-const LOCK: &str = "lock";
+pub(crate) const LOCK: &str = "lock";
 
-/// Gives `file` the owner and mode of `model`, as far as this user and this file system can. A server must be able to
-/// open what root has written in its folder.
-pub(crate) fn copy_access(file: &File, model: &Path) {
-    let Ok(model) = fs::metadata(model) else { return };
-    let _ = fchown(file, None, Some(model.gid()));
-    let _ = fchown(file, Some(model.uid()), None);
-    let _ = file.set_permissions(model.permissions());
+/// Returns `true` if no server has saved anything in the folder. A folder that cannot be read may be in use.
+pub(crate) fn is_unused(folder: &Path) -> bool {
+    [CURRENT, USED].iter().all(|name| matches!(folder.join(name).try_exists(), Ok(false)))
 }
 
-/// Creates a file with the owner and mode of `model`. Fails if `path` exists, so a link's target never changes owner.
-pub(crate) fn create_like(path: &Path, model: &Path) -> io::Result<File> {
-    File::create_new(path).inspect(|file| copy_access(file, model))
+/// Replaces or creates a small file, atomically and durably.
+pub(crate) fn replace(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let (path, draft) = (folder.join(name), folder.join(format!("{name}.new")));
+    let model = if path.exists() { name } else { CURRENT };
+    let _ = fs::remove_file(&draft);
+    let mut file = create_like(&draft, &folder.join(model))?;
+    let written = file.write_all(bytes).and_then(|()| file.sync_all());
+    written.inspect_err(|_| _ = fs::remove_file(&draft))?;
+    fs::rename(draft, path)?;
+    File::open(folder)?.sync_all()
 }
 
 /// Opens `lock` or `used`. A new one is like the state file, but its owner can write to it even in a read-only backup.
@@ -88,7 +93,8 @@ impl Folder {
         let path = std::path::absolute(path)?;
         let folders = path.ancestors().take_while(|folder| !folder.exists());
         let folders: Vec<PathBuf> = folders.map(Path::to_owned).collect();
-        fs::create_dir_all(&path)?;
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&path)?;
         for parent in folders.iter().filter_map(|folder| folder.parent()) {
             File::open(parent)?.sync_all()?;
         }
@@ -106,11 +112,6 @@ impl Folder {
         Ok((Folder { path, _lock: lock }, Missing { files, folders }))
     }
 
-    /// Returns `true` if no server has saved anything here.
-    pub(super) fn is_unused(&self) -> bool {
-        !self.path.join(CURRENT).exists() && !self.path.join(USED).exists()
-    }
-
     fn draft(&self, number: usize) -> PathBuf {
         self.path.join(if number == 0 { DRAFT.to_owned() } else { format!("{DRAFT}{number}") })
     }
@@ -120,7 +121,7 @@ impl Files for Folder {
     type File = File;
 
     fn open(&self) -> io::Result<Option<(File, Vec<u8>)>> {
-        if self.is_unused() {
+        if is_unused(&self.path) {
             return Ok(None);
         }
         let path = self.path.join(CURRENT);
