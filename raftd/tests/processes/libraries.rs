@@ -24,11 +24,13 @@ fn shell(cluster: &Cluster, line: &str, script: &str) -> String {
 }
 
 /// Checks that a client prints `common` and then `committed` with Lab 6, and the reason for the refusal without.
+/// `APPENDED` in `common` stands for the reply to an `APPEND` that makes two bytes.
 fn expect(name: &str, line: &str, script: &str, common: &str, committed: &str) {
     let printed = shell(&extended(name, 3, 0), line, script);
-    assert_eq!(printed, format!("{common}\n{committed}\n"));
+    assert_eq!(printed, format!("{}\n{committed}\n", common.replace("APPENDED", "2")));
     let printed = shell(&cluster(name, 3), line, script);
-    let refusal = printed.strip_prefix(common).unwrap_or_else(|| panic!("{printed}"));
+    let common = common.replace("APPENDED", "OK");
+    let refusal = printed.strip_prefix(&common).unwrap_or_else(|| panic!("{printed}"));
     assert!(refusal.contains("transactions need the extensions of Lab 6"), "{printed}");
 }
 
@@ -75,7 +77,7 @@ fn node_redis() {
         console.log(...await Promise.all([r.set('k', 'a'), r.append('k', 'b'), r.get('k'), r.get('none')]));
         console.log(await r.multi().set('k', 'c').get('k').exec().catch(String));
         await r.quit();";
-    expect("node-redis", NODE, script, "OK 2 ab null", "[ 'OK', 'c' ]");
+    expect("node-redis", NODE, script, "OK APPENDED ab null", "[ 'OK', 'c' ]");
 }
 
 #[test]
@@ -86,7 +88,7 @@ fn ioredis() {
         console.log(...(await r.pipeline().set('k', 'a').append('k', 'b').get('k').exec()).map(([, it]) => it));
         console.log(await r.multi().set('k', 'c').get('k').exec().then(String, String));
         await r.quit();";
-    expect("ioredis", NODE, script, "OK 2 ab", ",OK,,c");
+    expect("ioredis", NODE, script, "OK APPENDED ab", ",OK,,c");
 }
 
 #[test]
@@ -97,7 +99,7 @@ fn the_rust_crate() {
     let program = r#"fn main() -> redis::RedisResult<()> {
         let url = format!("redis://127.0.0.1:{}", std::env::var("PORT").unwrap());
         let r = &mut redis::Client::open(url)?.get_connection()?;
-        println!("{:?}", redis::pipe().set("k", "a").append("k", "b").get("k").query::<(String, u8, String)>(r)?);
+        println!("{:?}", redis::pipe().set("k", "a").append("k", "b").get("k").query::<(String, String, String)>(r)?);
         match redis::pipe().atomic().set("k", "c").get("k").query::<Vec<String>>(r) {
             Ok(results) => Ok(println!("{results:?}")),
             Err(error) => Ok(println!("{error}")),
@@ -107,7 +109,7 @@ fn the_rust_crate() {
     fs::create_dir_all(package.join("src")).unwrap();
     fs::write(package.join("Cargo.toml"), manifest).unwrap();
     fs::write(package.join("src/main.rs"), program).unwrap();
-    expect("rust", "cd rust && cargo run -q", "", r#"("OK", 2, "ab")"#, r#"["OK", "c"]"#);
+    expect("rust", "cd rust && cargo run -q", "", r#"("OK", "APPENDED", "ab")"#, r#"["OK", "c"]"#);
 }
 
 #[test]
