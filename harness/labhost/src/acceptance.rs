@@ -3,12 +3,13 @@
 //! Only a peer can tell whether a copy has lost saves, and that peer may be down. So a copy takes no part until every
 //! member has accepted it. No copying tool can set a file's change time (`ctime`), which gives three signs:
 //!
-//! - The change time of `lock`, which nothing writes, differs from the one that the file `accepted` records.
+//! - The file `accepted` does not name the folder's ID and the change time of `lock`. Each start renews that time, so an
+//!   earlier run's `accepted` does not fit even if `lock` was left out of the copy.
 //! - `positions` has changed after its last write. That reveals tools that skip unchanged files, such as `rsync`, and
 //!   copies of folders from releases that had no `accepted`.
 //! - `state` has fewer saves than `positions` has recorded, because it alone was put back.
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -16,8 +17,15 @@ use std::path::Path;
 use crate::disk::{self, LOCK};
 use crate::positions::Positions;
 
+/// Holds one line: the version, the change time of `lock` or [`RENEWING`], and the folder's ID or [`FOUNDER`].
 pub(crate) const FILE: &str = "accepted";
 const VERSION: u32 = 1;
+
+/// Stands for any time while the server changes its own files, so that a crash does not make them look copied.
+const RENEWING: &str = "renewing";
+
+/// Stands for the ID from `raftd init` until the first start.
+const FOUNDER: &str = "founder";
 
 /// The prefix of the files with which an operator says that a server is gone.
 pub(crate) const WAIVER: &str = "accept-without-S";
@@ -31,32 +39,52 @@ pub(crate) enum Acceptance {
 }
 
 impl Acceptance {
-    pub(crate) fn of(folder: &Path, positions: &Positions) -> Acceptance {
+    pub(crate) fn of(folder: &Path, id: u64, positions: &Positions) -> Acceptance {
+        let (id, time) = (id.to_string(), lock_time(folder).unwrap_or_default());
         match fs::read_to_string(folder.join(FILE)) {
+            Ok(found) if found == line(RENEWING, &id) => Acceptance::Accepted,
             _ if positions.looks_restored() => Acceptance::Copied,
             Err(error) if error.kind() == ErrorKind::NotFound => Acceptance::Unrecorded,
-            Ok(found) if seal(folder).is_ok_and(|seal| seal == found) => Acceptance::Accepted,
+            Ok(found) if found == line(&time, &id) => Acceptance::Accepted,
+            Ok(found) if found == line(&time, FOUNDER) => Acceptance::Accepted,
             _ => Acceptance::Copied,
         }
     }
 }
 
-fn seal(folder: &Path) -> io::Result<String> {
+fn line(time: &str, id: &str) -> String {
+    format!("{VERSION} {time} {id}\n")
+}
+
+fn lock_time(folder: &Path) -> io::Result<String> {
     let lock = fs::metadata(folder.join(LOCK))?;
-    Ok(format!("{VERSION} {}.{:09}\n", lock.ctime(), lock.ctime_nsec()))
+    Ok(format!("{}.{:09}", lock.ctime(), lock.ctime_nsec()))
 }
 
-/// Returns `true` if no server has used the folder, and `raftd init` has not created it.
+/// Returns `true` if the folder holds no data, and has not just been created by `raftd init`.
 pub(crate) fn is_blank(folder: &Path) -> bool {
-    disk::is_unused(folder) && !folder.join(FILE).exists()
+    let record = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
+    disk::is_unused(folder) && !record.trim_end().ends_with(FOUNDER)
 }
 
-/// Records that the folder is accepted where it is now.
-pub(crate) fn record(folder: &Path) -> io::Result<()> {
-    let seal = seal(folder)?;
-    if !fs::read_to_string(folder.join(FILE)).is_ok_and(|found| found == seal) {
-        disk::replace(folder, FILE, seal.as_bytes())?;
-    }
+/// Records that a server may found a cluster with this folder.
+pub(crate) fn record_founder(folder: &Path) -> io::Result<()> {
+    record(folder, FOUNDER)
+}
+
+/// Records that the folder is accepted where it is now. `change_files` may alter the change times of its files.
+pub(crate) fn renew(folder: &Path, id: u64, change_files: impl FnOnce()) -> io::Result<()> {
+    let id = id.to_string();
+    disk::replace(folder, FILE, line(RENEWING, &id).as_bytes())?;
+    change_files();
+    record(folder, &id)
+}
+
+fn record(folder: &Path, id: &str) -> io::Result<()> {
+    let lock = File::options().write(true).open(folder.join(LOCK))?;
+    lock.set_len(0)?; // renews the change time
+    lock.sync_all()?;
+    disk::replace(folder, FILE, line(&lock_time(folder)?, id).as_bytes())?;
     // A waiver must not get into a backup, where it would excuse the next copy too.
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -75,30 +103,69 @@ mod tests {
     use super::Acceptance::{Accepted, Copied, Unrecorded};
     use super::*;
 
+    const ID: u64 = 7;
+
+    fn open(folder: &Path, saves: u64) -> Positions {
+        Positions::open(folder, 1, (saves, Arc::new(saves.into())))
+    }
+
+    fn start(folder: &Path, saves: u64) -> Acceptance {
+        Acceptance::of(folder, ID, &open(folder, saves))
+    }
+
+    fn accept(folder: &Path) {
+        std::thread::sleep(Duration::from_millis(20)); // file times are coarse
+        renew(folder, ID, || open(folder, 5).save().unwrap()).unwrap();
+    }
+
+    fn backdate(file: &Path) {
+        std::thread::sleep(Duration::from_millis(20));
+        File::open(file).unwrap().set_modified(UNIX_EPOCH).unwrap();
+    }
+
     #[test]
     fn each_sign_reveals_a_copy_until_it_is_accepted() {
         let scratch = tempfile::tempdir().unwrap();
         let folder = scratch.path();
-        let open = |saves: u64| Positions::open(folder, 1, (saves, Arc::new(saves.into())));
-        let start = |saves| Acceptance::of(folder, &open(saves));
-        let accept = |saves| open(saves).save().and_then(|()| record(folder)).unwrap();
         fs::write(folder.join(LOCK), "").unwrap();
-        assert_eq!(start(5), Unrecorded);
-        accept(5);
-        assert_eq!([start(5), start(9), start(4)], [Accepted, Accepted, Copied]);
+        assert_eq!(start(folder, 5), Unrecorded);
+        accept(folder);
+        assert_eq!([5, 9, 4].map(|saves| start(folder, saves)), [Accepted, Accepted, Copied]);
+        assert_eq!(Acceptance::of(folder, ID + 1, &open(folder, 5)), Copied);
 
         let waiver = folder.join(format!("{WAIVER}2"));
         for name in [LOCK, "positions"] {
-            std::thread::sleep(Duration::from_millis(20)); // file times are coarse
-            fs::File::open(folder.join(name)).unwrap().set_modified(UNIX_EPOCH).unwrap();
+            backdate(&folder.join(name));
             fs::write(&waiver, "").unwrap();
-            assert_eq!(start(5), Copied, "{name}");
-            accept(5);
-            assert!(start(5) == Accepted && !waiver.exists(), "{name}");
+            assert_eq!(start(folder, 5), Copied, "{name}");
+            accept(folder);
+            assert!(start(folder, 5) == Accepted && !waiver.exists(), "{name}");
         }
 
-        // The fixture of version 1, which another folder has written.
-        fs::write(folder.join(FILE), "1 1799164800.000000001\n").unwrap();
-        assert_eq!(start(5), Copied);
+        let earlier_run = fs::read_to_string(folder.join(FILE)).unwrap();
+        accept(folder);
+        // The others are the fixtures of version 1.
+        for (record, expected) in [
+            (earlier_run.as_str(), Copied),
+            ("1 1799164800.000000001 7\n", Copied),
+            ("1 renewing 7\n", Accepted),
+        ] {
+            fs::write(folder.join(FILE), record).unwrap();
+            assert_eq!(start(folder, 5), expected, "{record}");
+        }
+    }
+
+    #[test]
+    fn a_crash_while_the_server_changes_its_files_causes_no_wait() {
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path();
+        fs::write(folder.join(LOCK), "").unwrap();
+        accept(folder);
+        let change_files = || {
+            backdate(&folder.join(LOCK));
+            backdate(&folder.join("positions"));
+            assert_eq!(start(folder, 5), Accepted);
+        };
+        renew(folder, ID, change_files).unwrap();
     }
 }

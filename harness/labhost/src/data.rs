@@ -74,7 +74,7 @@ impl Data {
             );
         }
         let (positions, is_in_use) = (Positions::open(&folder, run, file.saves()), false.into());
-        let acceptance = Acceptance::of(&folder, &positions);
+        let acceptance = Acceptance::of(&folder, identity.id, &positions);
         let data = Data {
             identity,
             positions,
@@ -99,11 +99,13 @@ impl Data {
 
     /// Makes the folder private, and then removes the signs of a copy, since a change of mode looks like one.
     pub(crate) fn accept(&self) -> Result<()> {
-        disk::make_private(&self.folder);
-        // The server keeps trying, and logs the error.
-        let _ = self.positions.save();
+        let renewed = acceptance::renew(&self.folder, self.identity.id, || {
+            disk::make_private(&self.folder);
+            // The server keeps trying, and logs the error.
+            let _ = self.positions.save();
+        });
         let place = self.folder.join(acceptance::FILE);
-        acceptance::record(&self.folder).with_context(|| format!("cannot save {}", place.display()))
+        renewed.with_context(|| format!("cannot save {}", place.display()))
     }
 
     /// Leaves the folder as this process found it, and runs `finish`.

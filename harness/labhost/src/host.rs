@@ -165,7 +165,7 @@ impl Host {
             awaited.retain(|&peer| {
                 let Err(error) = peers.greet_once(peer) else { return false };
                 let waiver = format!("{WAIVER}{peer}");
- if data.folder.join(&waiver).exists() {
+                if data.folder.join(&waiver).exists() {
                     tracing::warn!(target: TOPIC, "goes on without the verdict of S{peer}");
                     return false;
                 }

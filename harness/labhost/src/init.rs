@@ -3,6 +3,7 @@
 //! An empty folder may be a lost disk or a missing mount, so `raftd serve` never founds a cluster with one. A founder's
 //! folder has only `lock` and [`accepted`](crate::acceptance), and its first start chooses whether to use Lab 6.
 
+use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
@@ -23,6 +24,9 @@ pub fn init(config: Config) -> Result<()> {
         recovery::split(&config.cluster).1.is_none(),
         "a recovered cluster needs no `raftd init`: start this server with `raftd serve`"
     );
+    // Asking the peers takes a data folder. Use another, so that an interruption does not leave this one half made.
+    let config = Config { data: folder.join("raftd-init.new"), ..config };
+    let _ = fs::remove_dir_all(&config.data);
     process::on_real_engine(move || {
         Host::open(&config, Start::Plain, None, &server::remedy(&config))
             .map(|host| host.await_verdicts())
@@ -34,5 +38,5 @@ pub fn init(config: Config) -> Result<()> {
 pub fn create_founder(folder: &Path) -> Result<()> {
     let _locked = Locked::new(folder)?;
     disk::make_private(folder);
-    acceptance::record(folder).with_context(|| folder.display().to_string())
+    acceptance::record_founder(folder).with_context(|| folder.display().to_string())
 }

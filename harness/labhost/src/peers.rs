@@ -96,7 +96,10 @@ impl Peers {
         address.ensure_protected(self.member.tls.as_ref())
     }
 
-    /// Updates each server's address and membership to match `configuration`.
+    /// Updates each server's address and membership to match `configuration`, and greets the members.
+    ///
+    /// Some could not be greeted at the start. The others learn this server's position, so they can refuse an older copy
+    /// of its folder, which would not know that it must also ask the new members.
     pub(crate) fn follow(&self, configuration: &Configuration) {
         // A server that is joining the cluster starts with an empty configuration. Ignore it, and keep the current
         // addresses and members.
@@ -106,26 +109,23 @@ impl Peers {
         for (server, other) in self.others.iter().enumerate() {
             let address = configuration.addresses.get(&ServerId(server));
             let is_member = configuration.is_member(ServerId(server));
-            if let Some(Ok(address)) = address.map(|text| text.parse())
-                && let Some(peer) = self.set_address(server, &address)
-                && is_member
-                && server != self.member.me
-            {
-                // This peer could not be greeted at the start.
-                labrt::thread::spawn(move || peer.connect(None).map(drop));
+            if let Some(Ok(address)) = address.map(|text| text.parse()) {
+                self.set_address(server, &address);
             }
             other.lock().is_member = is_member;
+            let peer = other.lock().peer.clone();
+            if let Some(peer) = peer.filter(|_| is_member && server != self.member.me) {
+                labrt::thread::spawn(move || peer.connect(None).map(drop));
+            }
         }
     }
 
-    /// Returns the pool for this address, if it is new.
-    fn set_address(&self, server: usize, address: &Address) -> Option<Arc<Peer>> {
-        (self.address(server).as_ref() != Some(address)).then(|| {
+    fn set_address(&self, server: usize, address: &Address) {
+        if self.address(server).as_ref() != Some(address) {
             let peer = Peer::new(self.member.clone(), server, address.clone(), self.timeout);
             let peer = Arc::new(peer.with_data(Arc::clone(&self.data)));
-            self.others[server].lock().peer = Some(Arc::clone(&peer));
-            peer
-        })
+            self.others[server].lock().peer = Some(peer);
+        }
     }
 
     pub(crate) fn other_members(&self) -> Vec<usize> {

@@ -7,10 +7,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use labhost::frame;
 use labreal::Cluster;
 
 use crate::members::member;
-use crate::{call, cluster, eventually, extended, options, raftd};
+use crate::{RAFTD, call, cluster, eventually, extended, options, raftd};
 
 pub(crate) fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -181,13 +182,63 @@ fn only_init_and_a_wholly_new_cluster_create_a_founder() {
     let init = || raftd(&["init", file.to_str().unwrap()]);
     assert!(init().contains("already initialized"));
 
-    fs::remove_dir_all(folder).unwrap();
+    for name in ["state", "used"] {
+        fs::remove_file(folder.join(name)).unwrap();
+    }
     let cluster = Cluster::start(options("founder", 1)).unwrap();
+    assert!(refusal(&cluster).contains("is missing or empty"));
+    fs::remove_dir_all(folder).unwrap();
     assert!(refusal(&cluster).contains("is missing or empty"));
     assert_eq!(init(), "");
     assert!(init().contains("already initialized"));
     cluster.revive(0).unwrap();
     assert_eq!(call(&cluster, 0, &["GET", "k"]), "");
+}
+
+#[test]
+fn an_interrupted_init_can_be_repeated() {
+    let (scratch, silent) = (options("init", 2).folder, TcpListener::bind("127.0.0.1:0").unwrap());
+    let _ = fs::remove_dir_all(&scratch);
+    fs::create_dir_all(&scratch).unwrap();
+    let (file, peer) = (scratch.join("S0.toml"), silent.local_addr().unwrap());
+    let settings =
+        format!("cluster = 'c'\nservers = ['127.0.0.1:0', '{peer}']\nme = 0\ndata = 'S0'");
+    fs::write(&file, settings).unwrap();
+    let mut init = Command::new(RAFTD).arg("init").arg(&file).spawn().unwrap();
+    let _question = silent.accept().unwrap();
+    init.kill().unwrap();
+    init.wait().unwrap();
+    drop(silent);
+
+    // On a slow machine, the first one may have finished.
+    raftd(&["init", file.to_str().unwrap()]);
+    let folder = scratch.join("S0");
+    let names: Vec<_> = contents(&folder).into_keys().collect();
+    assert_eq!(names, [folder.join("accepted"), folder.join("lock")]);
+}
+
+/// A copy from before the change would ask only the old members, so they must know that it is out of date.
+#[test]
+fn a_change_of_members_tells_followers_of_each_others_saves() {
+    let cluster = extended("grown", 4, 1);
+    let (_, leader) = eventually(|| cluster.leader());
+    let (follower, witness) = ((leader + 1) % 3, (leader + 2) % 3);
+    for _ in 0..20 {
+        call(&cluster, follower, &["SET", "k", "v"]);
+        call(&cluster, follower, &["GET", "k"]);
+    }
+    let identity = fs::read(cluster.path(follower, "/identity")).unwrap();
+    let identity: serde_json::Value = serde_json::from_slice(&identity).unwrap();
+    eventually(|| cluster.address(witness));
+    member(&cluster, &["add", "3", &cluster.peer_address(3).unwrap().to_string()]);
+    eventually(|| {
+        let (mut file, mut body) =
+            (fs::File::open(cluster.path(witness, "/positions")).ok()?, vec![]);
+        frame::read(&mut file, 1000, &mut body).ok()?;
+        let seen: BTreeMap<u64, (u64, u64)> = labgob::from_bytes(&body).unwrap();
+        let (_run, saves) = *seen.get(&identity["id"].as_u64().unwrap())?;
+        (saves >= 20).then_some(())
+    });
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub(crate) fn make_private(folder: &Path) {
     let mut is_shared = false;
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
-        let is_own = OWN_NAMES.contains(&name.as_str())
+        let is_own = OWN_NAMES.contains(&name.trim_end_matches(".new"))
             || OWN_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
         if !is_own {
             is_shared |= name != "lost+found";
