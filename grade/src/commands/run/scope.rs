@@ -1,12 +1,11 @@
 //! Determines what a grading run covers: either a course assignment, or the labs and tests selected by flags.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
 
 use super::Options;
-use crate::labs::{Choice, Labs};
+use crate::labs::{Choice, Lab, Labs};
 use crate::policy::course::{Assignment, Course};
 use crate::policy::{Policy, UNGRADED_PARTS};
 
@@ -76,13 +75,25 @@ impl Scope {
     /// Returns `true` if only `grade term` may export the scores, because they lack the course's late penalties.
     /// A named column for other tests than an assignment's, such as a quiz, has no such penalties.
     pub(super) fn is_for_term(&self) -> bool {
-        let is_same = |a: &[String], b: &[String]| BTreeSet::from_iter(a) == BTreeSet::from_iter(b);
-        let is_selected = |one: &Assignment| match &self.tests[..] {
-            [] => one.tests.is_empty() && is_same(&one.labs, &self.choice.labs),
-            parts => is_same(&one.parts, parts),
+        let is_selected = |one: &Assignment| {
+            let of_labs = self.all.all().iter().flat_map(|lab| &lab.parts);
+            of_labs.chain(&one.parts).all(|part| self.covers(part) == one.parts.contains(part))
         };
         let mut due = self.course.assignments.iter().filter(|one| one.due.is_some());
         self.assignment.is_some() || due.any(|one| !self.is_named || is_selected(one))
+    }
+
+    /// Returns `true` if all tests of `part` are selected, however the flags spell that.
+    fn covers(&self, part: &str) -> bool {
+        let lab = self.all.of_part(part);
+        if self.tests.is_empty() {
+            let is_named =
+                |lab: &Lab| self.choice.labs.iter().any(|name| lab.name.eq_ignore_ascii_case(name));
+            return lab.is_some_and(is_named);
+        }
+        let crates = lab.iter().flat_map(|lab| &lab.crates);
+        let mut modules = crates.map(|name| format!("{name}_{part}::")).chain([part.to_owned()]);
+        modules.any(|module| self.tests.iter().any(|filter| module.contains(filter)))
     }
 
     /// Returns a hint for staff about applying late penalties, if the course has assignments.
