@@ -86,6 +86,10 @@ fn a_commit_after_the_exported_time_withholds_the_score() {
     course.write("times.csv", "submission,time\nal,2026-11-27T12:00Z");
     run(0);
     course.expect_in("out/students.csv", "\nal,4,");
+
+    let mut without_git = course.command("--list --times=times.csv");
+    without_git.env("PATH", "");
+    expect(&ended(without_git, 2), "cannot run git");
 }
 
 #[test]
