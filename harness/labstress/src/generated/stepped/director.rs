@@ -22,6 +22,7 @@ use labtester::{Cluster, marks, topic};
 use raftapi::{EntryId, LogIndex, ServerId};
 use rand::RngExt as _;
 
+use super::breakpoints::{Breakpoint, Kind};
 use super::network::{DELIVER, Delayed, HANDLING, Pending, SteppedNetwork};
 use crate::faults::injector::Shared;
 use crate::generated::clocks::{LONGEST_JUMP, jump};
@@ -36,6 +37,9 @@ const MAX_HOPS: usize = 60;
 /// The maximum number of heartbeats to trigger while waiting for a leader to send a request. Some leaders wait a second
 /// before they resend a snapshot, so the heartbeats must span at least that long.
 const HEARTBEATS: usize = 20;
+
+/// The maximum number of breakpoints to try. This keeps a run within its time limit, however many tasks a solution has.
+const MAX_BREAKPOINTS: usize = 100;
 
 /// A command that a leader has accepted.
 #[derive(Clone, Copy)]
@@ -117,6 +121,22 @@ impl<'a> Director<'a> {
     /// Returns `true` if this run replays its scenario with paused tasks.
     pub(super) fn is_racing(&self) -> bool {
         self.network.sweep.borrow().is_some()
+    }
+
+    /// Calls `run` with each breakpoint at which it should pause a task. `run` returns the breakpoints that it has
+    /// reached. The first call has no pause, and only discovers them. Those that later calls discover are tried too.
+    pub(super) fn for_each_breakpoint(&self, run: impl Fn(Option<Breakpoint>) -> Vec<Breakpoint>) {
+        let mut breakpoints = run(None);
+        for next in 0..MAX_BREAKPOINTS {
+            let Some(&target) = breakpoints.get(next) else { break };
+            // These differ from the task's next breakpoint only if it reads an atomic in between, so a sample is enough.
+            if matches!(target.kind, Kind::Start | Kind::Unlock) && self.chance(0.6) {
+                continue;
+            }
+            let mut reached = run(Some(target));
+            reached.retain(|breakpoint| !breakpoints.contains(breakpoint));
+            breakpoints.extend(reached);
+        }
     }
 
     pub(super) fn shuffled(&self) -> Vec<ServerId> {

@@ -10,7 +10,8 @@
 //!   applies, and is replayed with paused tasks to look for [`races`].
 //! - [`election`] pauses a server's tasks at each point of an election.
 //!
-//! One of the directed runs, [`bursts`], lets messages flow freely instead.
+//! [`rules`] also has runs that depose paused leaders, and that let commands or snapshots pile up. One of the directed
+//! runs, [`bursts`], lets messages flow freely instead.
 //!
 //! No scene requires the servers to follow its script, so none is penalized merely for behaving differently. Instead,
 //! the checker and the [disk probes](crate::faults::durability) catch bugs by examining applied entries and leaders.

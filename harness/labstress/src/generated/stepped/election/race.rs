@@ -15,12 +15,9 @@ use labtester::text::list;
 use raftapi::{ServerId, Term};
 
 use crate::generated::links::MOMENT;
-use crate::generated::stepped::breakpoints::{Breakpoint, Kind, Tracer};
+use crate::generated::stepped::breakpoints::{Breakpoint, Tracer};
 use crate::generated::stepped::director::Director;
 use crate::generated::stepped::network::HOPS;
-
-/// The maximum number of breakpoints to try. This keeps a run within its time limit, however many tasks a solution has.
-const MAX_BREAKPOINTS: usize = 100;
 
 /// What the server under test is doing when its tasks are paused. During this activity, the server exchanges messages
 /// only with the servers in `Race::near`.
@@ -46,8 +43,7 @@ pub(in crate::generated) enum Interference {
     OwnElection,
 }
 
-/// Runs the race once for each *breakpoint*: a place where a task of `servers[0]` can be paused. The first run has no
-/// pause, and only discovers breakpoints. If a later run discovers more breakpoints, they are tried too.
+/// Runs the race once for each *breakpoint*: a place where a task of `servers[0]` can be paused.
 pub(super) fn enumerate(
     director: &Director<'_>,
     servers: &[ServerId],
@@ -56,17 +52,7 @@ pub(super) fn enumerate(
 ) {
     let (near, far) = servers[1..].split_at(servers.len() / 2);
     let race = Race { director, activity, interference, subject: servers[0], near, far };
-    let mut breakpoints = race.run(None);
-    for next in 0..MAX_BREAKPOINTS {
-        let Some(&target) = breakpoints.get(next) else { break };
-        // These differ from the task's next breakpoint only if it reads an atomic in between, so a sample is enough.
-        if matches!(target.kind, Kind::Start | Kind::Unlock) && director.chance(0.6) {
-            continue;
-        }
-        let mut reached = race.run(Some(target));
-        reached.retain(|breakpoint| !breakpoints.contains(breakpoint));
-        breakpoints.extend(reached);
-    }
+    director.for_each_breakpoint(|target| race.run(target));
 }
 
 struct Race<'a, 'b> {

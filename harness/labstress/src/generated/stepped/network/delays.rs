@@ -65,6 +65,13 @@ impl SteppedNetwork<'_> {
         delayed
     }
 
+    /// Sets the pending messages on a link aside, oldest first, so that each can be released separately.
+    pub(in super::super) fn delay_each(&self, (from, to): (ServerId, ServerId)) -> Vec<Delayed> {
+        let calls = self.await_calls(|message| message.goes(&[from], &[to]));
+        self.delayed.borrow_mut().extend(&calls);
+        calls.into_iter().map(|call| Delayed { calls: vec![call], paused: None }).collect()
+    }
+
     /// Calls `prompt` to make `sender` send requests, and [delays](Self::delay) those to `receivers`. `prompt` should
     /// give up once it [is interrupted](Self::is_interrupted).
     #[track_caller]
@@ -117,7 +124,8 @@ impl SteppedNetwork<'_> {
         Some(self.paused_server().is_some())
     }
 
-    fn answers_get_state(&self, server: ServerId) -> bool {
+    /// Returns `false` if a paused task keeps the server from answering `get_state`.
+    pub(in super::super) fn answers_get_state(&self, server: ServerId) -> bool {
         let (cluster, (answer, answered)) = (self.cluster.clone(), channel::bounded(1));
         task::start("get_state", move || _ = answer.send(cluster.look(server)));
         answered.recv_timeout(MOMENT).is_ok()

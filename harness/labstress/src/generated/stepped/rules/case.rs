@@ -4,7 +4,7 @@ use labrecord::Seed;
 use labrt::rand::Stream;
 use raftapi::ServerId;
 
-use super::{Context, Path, RULES, RULES_TESTED, Rule};
+use super::{Context, Path, RULES, RULES_TESTED, Rule, backlogs, deposals};
 use crate::generated::setting::{Part, pick};
 use crate::generated::stepped::bursts;
 use crate::generated::stepped::director::Director;
@@ -23,6 +23,9 @@ const CONTEXTS_PER_CASE: usize = 20;
 const PLAYS_PER_RACE: usize = 60;
 const PLAYS_PER_RANDOM_RACE: usize = 10;
 
+/// How often a run reverses snapshots, each time with other random details.
+const REVERSALS: usize = 5;
+
 /// One run of directed scenarios, with a fixed cluster size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) struct Case {
@@ -33,18 +36,30 @@ pub(in crate::generated) struct Case {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Program {
     /// The run draws its contexts from the positions `first`, `first + stride` and so on of `Context::of`.
-    Contexts { first: usize, stride: usize },
+    Contexts {
+        first: usize,
+        stride: usize,
+    },
     /// The run replays one rule's scenario with paused tasks.
-    Race { rule: usize, path: Path, ends: &'static [End] },
+    Race {
+        rule: usize,
+        path: Path,
+        ends: &'static [End],
+    },
     /// Like `Race`, for a rule and a path that the seed chooses.
     RandomRace,
     /// The run looks for lost wake-ups.
     Bursts,
+    /// The run deposes paused leaders, which must campaign again.
+    Deposals,
+    UnevenCommands,
+    ReversedSnapshots,
 }
 
 impl Case {
     /// Returns all the cases of a part. Each seed executes these cases in addition to the part's random runs.
     pub(in crate::generated) fn all(part: Part) -> Vec<Case> {
+        use Program::{Bursts, Deposals, RandomRace, ReversedSnapshots, UnevenCommands};
         let mut cases = Vec::new();
         if part == Part::Votes || part.is_service() {
             return cases;
@@ -64,10 +79,13 @@ impl Case {
                 cases.push(Case { servers, program: Program::Race { rule, path, ends } });
             }
         }
-        cases.push(Case { servers: 3, program: Program::RandomRace });
-        if part == Part::Log {
-            cases.push(Case { servers: 3, program: Program::Bursts });
-        }
+        let others: &[Program] = match part {
+            Part::Elections => &[RandomRace, Deposals],
+            Part::Log => &[RandomRace, Bursts, Deposals, UnevenCommands],
+            Part::Snapshots => &[RandomRace, Deposals, ReversedSnapshots],
+            _ => &[RandomRace],
+        };
+        cases.extend(others.iter().map(|&program| Case { servers: 3, program }));
         cases
     }
 
@@ -125,6 +143,11 @@ impl Case {
             Program::Bursts => {
                 let rng = &mut director.rng.borrow_mut();
                 director.network.unhold(|| bursts::play(director.cluster, rng));
+            }
+            Program::Deposals => deposals::play(director),
+            Program::UnevenCommands => _ = backlogs::uneven_commands(director),
+            Program::ReversedSnapshots => {
+                (0..REVERSALS).for_each(|_| _ = backlogs::reversed_snapshots(director));
             }
         }
     }

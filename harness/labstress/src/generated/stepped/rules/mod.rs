@@ -15,8 +15,10 @@
 //!
 //! `raft/book/en/scenarios.md` has the table of rules and contexts. Details that it does not list are drawn at random.
 
+mod backlogs;
 mod case;
 mod commits;
+mod deposals;
 mod logs;
 mod terms;
 #[cfg(test)]
