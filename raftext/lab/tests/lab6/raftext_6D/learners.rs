@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use labrpc::{Conditions, DelayRange};
+use labrt::rand::Rng;
 use labrt::time::{self, Duration};
 use labtester::task;
 use raftapi::{LogIndex, ServerId};
 use raftext_lab::premises::{LEARNER_FOLLOWS, PROMOTION_MISSED};
 use raftext_lab::{ExtCluster, HEARTBEAT, SLOW_TRANSFER, TIMEOUT, add_learner, lab};
+use rand::RngExt as _;
 
 use super::S;
 
@@ -37,10 +39,14 @@ fn learners_follow_but_do_not_count() {
     });
 }
 
-/// A sole voter commits commands and answers reads even if both of its learners are unreachable.
+/// A sole voter commits commands and answers reads even if both of its learners are unreachable. With or without
+/// learners, it saves its term and every entry that it delivers (Figure 2 of the Raft paper).
 #[test]
 fn learners_block_nothing() {
-    lab("6D", "learners are away").worth(1, &[LEARNER_FOLLOWS]).voters(1).run(|cluster| {
+    let lab = lab("6D", "learners are away").worth(1, &[LEARNER_FOLLOWS]);
+    lab.voters(1).snapshot_every(7).run(|cluster| {
+        let mut rng = cluster.rng("crashes");
+        crash_the_sole_voter(cluster, &mut rng);
         cluster.expect_members(&S[..1], &S[1..3]);
 
         // Cut all links. S0 is a majority by itself, so it must commit, answer reads and stay
@@ -52,9 +58,38 @@ fn learners_block_nothing() {
         cluster.expect_leader_stays(S[0], 3 * TIMEOUT, situation);
 
         // After a restart, S0 must elect itself, although no other server can reply to it.
-        cluster.reboot(S[0]);
-        cluster.expect_progress_while(situation);
+        crash_the_sole_voter(cluster, &mut rng);
+
+        // S0 loses a learner, then its last one, and later a second voter. It crashes as soon as each change is
+        // delivered, before a command can make it save the change.
+        cluster.heal();
+        for learners in [&S[1..2], &[]] {
+            cluster.expect_change_to(&S[..1], learners);
+            crash_the_sole_voter(cluster, &mut rng);
+        }
+        cluster.expect_members(&S[..2], &[]);
+        cluster.expect_change_to(&S[..1], &[]);
+        crash_the_sole_voter(cluster, &mut rng);
     });
+}
+
+/// Crashes S0 at once, then after an election, and then after commands. It needs no reply for any of these, so it must
+/// not rely on a message to make it save. The checker compares its terms and entries with those before each crash.
+fn crash_the_sole_voter(cluster: &ExtCluster, rng: &mut Rng) {
+    cluster.reboot(S[0]);
+    cluster.sleep(TIMEOUT);
+    cluster.look(S[0]);
+    cluster.sleep(HEARTBEAT);
+    cluster.reboot(S[0]);
+
+    // The number of commands varies the distance from the last snapshot.
+    for _ in 0..2 {
+        for _ in 0..rng.random_range(1..5) {
+            cluster.expect_progress_while("S0 is the only voter");
+        }
+        cluster.reboot(S[0]);
+    }
+    cluster.expect_progress_while("S0 is the only voter");
 }
 
 /// A learner or a spare server never starts an election. This holds even if it is the target of a transfer, or if it
