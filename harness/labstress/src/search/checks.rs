@@ -18,8 +18,10 @@ pub(super) fn progress(
     members_can_change: bool,
     now: Duration,
 ) -> Result<(), Failure> {
-    // A follower may have been removed and added again between the two views, which resets its progress.
-    if members_can_change {
+    // A change of members may reset a follower's progress. Depending on the design, it takes effect when its entry is
+    // appended, committed or applied. A view without entries cannot rule that out.
+    let position = |view: &RaftView| (view.last(), view.commit_index, view.last_applied);
+    if members_can_change && (view.entries.is_empty() || position(before) != position(view)) {
         return Ok(());
     }
     let followers = before.followers.iter().zip(&view.followers);

@@ -4,15 +4,24 @@ use super::*;
 
 #[test]
 fn a_leader_backs_up_no_further_than_what_is_acknowledged() {
-    let view = |next, matched| {
+    let view = |entries, next, matched| {
         let (next_index, match_index) = (LogIndex(next), LogIndex(matched));
         let followers = vec![FollowerView { server: ServerId(1), next_index, match_index }];
-        RaftView { followers, ..RaftView::default() }
+        RaftView { followers, entries: vec![Term(1); entries], ..RaftView::default() }
     };
-    let passes = |after| progress(ServerId(0), &view(9, 5), &after, false, Duration::ZERO).is_ok();
-    assert_eq!([view(6, 5), view(5, 5), view(9, 4)].map(passes), [true, false, false]);
-    let readded = progress(ServerId(0), &view(9, 5), &view(10, 0), true, Duration::ZERO);
-    assert!(readded.is_ok());
+    let passes = |after, can_change| {
+        progress(ServerId(0), &view(8, 9, 5), &after, can_change, Duration::ZERO).is_ok()
+    };
+    for can_change in [false, true] {
+        let later = [view(8, 6, 5), view(8, 5, 5), view(8, 9, 4)];
+        assert_eq!(later.map(|after| passes(after, can_change)), [true, false, false]);
+        // A new or newly committed entry may be a configuration that adds the follower again.
+        assert_eq!(passes(view(9, 10, 0), can_change), can_change);
+        assert_eq!(
+            passes(RaftView { commit_index: LogIndex(8), ..view(8, 9, 0) }, can_change),
+            can_change
+        );
+    }
 }
 
 #[test]
