@@ -20,6 +20,8 @@ pub struct State {
     pub log: Vec<u64>,
     /// The server's commit index.
     pub commit: u64,
+    /// The last index that the server believes it has applied.
+    pub applied: u64,
     /// The id, next index and match index of each follower, if the server is a leader.
     pub followers: Vec<(usize, u64, u64)>,
 }
@@ -42,6 +44,7 @@ impl State {
             self.log.extend(terms);
         }
         self.commit = change.commit.unwrap_or(self.commit);
+        self.applied = change.applied.unwrap_or(self.applied);
         if let Some(followers) = &change.followers {
             self.followers.clone_from(followers);
         }

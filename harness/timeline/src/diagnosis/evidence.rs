@@ -6,7 +6,7 @@ use raftapi::{LogIndex, ServerId, Term};
 
 use crate::messages::{Exchange, exchanges, has_service, majority, running_since};
 use crate::model::{Event, EventKind, Micros, Run};
-use crate::replay::State;
+use crate::replay::{Replay, State};
 
 /// How long a leader may go without sending a request before it is no longer considered the leader.
 const SILENT: Micros = 1_500_000;
@@ -123,6 +123,13 @@ impl<'a> Evidence<'a> {
             }
             state.leads() && state.term() == term
         })
+    }
+
+    /// Returns the server's state at the failure, or `None` if it has no view.
+    pub(super) fn view(&self, server: ServerId) -> Option<State> {
+        let mut replay = Replay::new(self.run.servers);
+        self.events_of(server).for_each(|event| replay.step(event));
+        self.run.shows(server.0).then(|| replay.servers.swap_remove(server.0).memory)
     }
 
     /// Returns the highest index that this server has delivered to its service since it last started, if known.

@@ -104,6 +104,13 @@ impl<'a> Pair<'a> {
         if snapshot(follower).is_some() || self.calls.iter().any(confirms) {
             return None;
         }
+        if let Some(stale) = self.stale_acknowledgement(prev.index).filter(|_| !is_backing_up) {
+            return Some(Cause::InitialIndexes.shown_by(
+                Role::Leader,
+                Act::Elected,
+                format!("{text}; {stale}"),
+            ));
+        }
         if let Some(end) = snapshot(leader) {
             let has_sent_it = self
                 .answered()
@@ -122,6 +129,24 @@ impl<'a> Pair<'a> {
         ignores_rejection.then(|| Cause::Conflicts.shown_by(Role::Leader, Act::Progress, text))
     }
 
+    /// Describes an acknowledgement of `index` from an earlier term. A `matchIndex` left from it would keep the leader
+    /// from backing up any further. A view that shows `matchIndex` is checked directly instead.
+    fn stale_acknowledgement(&self, index: LogIndex) -> Option<String> {
+        let Pair { evidence, leader, follower, .. } = *self;
+        if evidence.view(leader).is_some_and(|view| !view.followers.is_empty()) {
+            return None;
+        }
+        let started =
+            evidence.events_of(leader).rfind(|event| event.what == EventKind::Started)?.at;
+        let accepted = evidence
+            .calls_from(leader)
+            .filter(|call| call.to == follower && call.sent >= started && call.was_accepted());
+        let (highest, term) =
+            accepted.filter_map(|call| call.request.end_index().zip(call.request.term())).max()?;
+        (highest >= index && term < self.term)
+            .then(|| format!("{follower} had acknowledged {highest} to it, but in {term}"))
+    }
+
     /// Checks whether the leader keeps resending entries or a snapshot long after the follower accepted them.
     fn repetitions(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, .. } = *self;
@@ -137,6 +162,13 @@ impl<'a> Pair<'a> {
             .filter(|call| is_taken(call) && begins(call) == begins(newest))
             .collect();
         let (first, last) = lasting(&same)?;
+        // The view may show that the leader has recorded the reply, and resends for another reason.
+        let reach = first.request.reach().0;
+        let is_recorded =
+            |&(id, next, matched): &_| id == follower.0 && next > reach && matched >= reach;
+        if evidence.view(leader).is_some_and(|view| view.followers.iter().any(is_recorded)) {
+            return None;
+        }
         let what = match last.request.snapshot() {
             Some(last) => format!("the snapshot up to {}", last.index),
             None => format!("the entries after {}", last.prev_index()?),
@@ -158,20 +190,27 @@ impl<'a> Pair<'a> {
             call.was_accepted() && call.answered < evidence.until.checked_sub(LONG)
         })?;
         let commit = told.request.commit()?.min(told.request.end_index()?);
-        let suspects = [
-            (leader, Role::Leader, Act::Apply, Cause::WakesApplier),
-            (follower, Role::Follower, Act::Commit, Cause::LearnsCommit),
-        ];
-        suspects.into_iter().find_map(|(server, role, act, cause)| {
-            let applied = evidence.applied(server).filter(|applied| *applied < commit)?;
-            let text = format!(
-                "{follower} accepted `{}` from {leader} at {}, but {server}'s service has \
+        [(leader, Role::Leader), (follower, Role::Follower)].into_iter().find_map(
+            |(server, role)| {
+                let applied = evidence.applied(server).filter(|applied| *applied < commit)?;
+                let (act, cause) = match evidence.view(server) {
+                    // The server has skipped a snapshot that its service lacks, which neither hint explains.
+                    Some(view) if (applied.0 + 1..=view.applied).contains(&view.base.0) => {
+                        return None;
+                    }
+                    Some(view) if view.commit() >= commit => (Act::Apply, Cause::WakesApplier),
+                    _ if role == Role::Leader => (Act::Apply, Cause::WakesApplier),
+                    _ => (Act::Commit, Cause::LearnsCommit),
+                };
+                let text = format!(
+                    "{follower} accepted `{}` from {leader} at {}, but {server}'s service has \
                  received the log only up to {applied}",
-                told.request,
-                seconds(told.replied?)
-            );
-            Some(cause.shown_by(role, act, text))
-        })
+                    told.request,
+                    seconds(told.replied?)
+                );
+                Some(cause.shown_by(role, act, text))
+            },
+        )
     }
 
     /// Checks whether a request with entries or a snapshot was lost, and the leader never resent its contents.
@@ -216,6 +255,10 @@ fn not_committed(evidence: &Evidence, pairs: &[Pair]) -> Option<Diagnosis> {
     let commits: Vec<LogIndex> = later.filter_map(|call| call.request.commit()).collect();
     let commit =
         commits.iter().max().filter(|commit| **commit < entry.index && commits.len() >= OFTEN)?;
+    // The leader may have committed the entry, and only fail to announce that.
+    if evidence.view(leader).is_some_and(|view| view.commit() >= entry.index) {
+        return None;
+    }
     Some(Cause::LeaderCommits.shown_by(
         Role::Leader,
         Act::Commit,

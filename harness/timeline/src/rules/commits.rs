@@ -187,7 +187,7 @@ pub(super) fn stores(server: &Server, entry: EntryId) -> bool {
 /// Reports that a leader committed `index` without a majority.
 ///
 /// The leader may have sent a request in an earlier term, and counted a success reply that arrived in its current term.
-/// If there is such a reply, the report mentions it. Otherwise `cause` replaces the usual one.
+/// Or it may have kept a `matchIndex` from that term. The report mentions either. Otherwise `cause` replaces the usual one.
 pub(super) fn report_miscount(
     context: &mut Context,
     index: LogIndex,
@@ -201,9 +201,24 @@ pub(super) fn report_miscount(
         let text =
             format!("{text}; a success reply to its request from {term} arrived in a later term");
         context.report(Rule::Stored, Act::Progress, text).index(index);
+    } else if let Some(stale) = stale_acknowledgement(context, index) {
+        let text = format!("{text}; {stale}");
+        context.report(Rule::Stored, Act::Commit, text).index(index).cause(Cause::InitialIndexes);
     } else if let Some(cause) = cause {
         context.report(Rule::Stored, Act::Commit, text).index(index).cause(cause);
     } else {
         context.report(Rule::Stored, Act::Commit, text).index(index);
     }
+}
+
+/// Describes an acknowledgement from an earlier term, if a `matchIndex` left from it would complete a majority for
+/// `index`. A view that shows `matchIndex` is checked directly instead.
+fn stale_acknowledgement(context: &Context, index: LogIndex) -> Option<String> {
+    let leader =
+        Some(context.memory()).filter(|state| state.leads() && state.followers.is_empty())?;
+    let counted =
+        || context.history().acknowledged.iter().filter(|(_, (highest, _))| *highest >= index);
+    let (follower, (highest, term)) = counted().find(|(_, (_, term))| *term < leader.term())?;
+    (counted().count() + 1 >= majority(context.run))
+        .then(|| format!("{follower} had acknowledged {highest} to it, but in {term}"))
 }

@@ -63,6 +63,8 @@ pub(super) struct ServerHistory {
     /// The server's requests that got a success reply only after the server had moved to a later term. The key is that
     /// later term. Only the last such request is kept for each term.
     pub(super) outdated_successes: BTreeMap<Term, Rc<Fields>>,
+    /// The highest index that each follower has acknowledged to this incarnation, and the term in which it last did.
+    pub(super) acknowledged: BTreeMap<ServerId, (LogIndex, Term)>,
 }
 
 impl History {
@@ -85,7 +87,10 @@ impl History {
         self.replay.step(event);
         let own = &mut self.servers[server.0];
         match event.what {
-            EventKind::Crashed => own.unanswered.clear(),
+            EventKind::Crashed => {
+                own.unanswered.clear();
+                own.acknowledged.clear();
+            }
             EventKind::State(_) => self.record_state(event.at, server, &old.memory),
             EventKind::Saved { .. } => {
                 let disk = self.replay.servers[server.0].disk.as_ref();
@@ -152,6 +157,11 @@ impl History {
                 own.newest_term = own.newest_term.max(reply_term);
                 if request.term() < Some(term) && message.accepts() == Some(true) {
                     own.outdated_successes.insert(term, Rc::clone(request));
+                } else if let Some(index) =
+                    request.end_index().filter(|_| message.accepts() == Some(true))
+                {
+                    let highest = own.acknowledged.entry(other).or_default();
+                    *highest = (index, term).max(*highest);
                 }
             }
         }
