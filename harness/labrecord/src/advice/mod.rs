@@ -149,6 +149,8 @@ fn sections(part: &str) -> &'static [&'static str] {
     const SERVICE: &str = "the-service-4a-4b";
     const VERSIONS: &str = "versions-and-the-lock-lab-2-4d-lab-5";
     const RSM: &str = "the-replicated-state-machine-4c";
+    const EXTENSIONS: &str = "rafts-extensions-lab-6";
+    const MEMBERS: &str = "members-and-learners-6d";
     match part.as_bytes() {
         [b'1', ..] => &["mapreduce-lab-1"],
         [b'2', ..] => &[VERSIONS],
@@ -158,7 +160,8 @@ fn sections(part: &str) -> &'static [&'static str] {
         b"4C" | b"4D" => &[RSM, VERSIONS, SERVICE, ELECTIONS, LOG, CRASHES, SNAPSHOTS],
         [b'4', ..] => &[SERVICE, ELECTIONS, LOG, CRASHES, SNAPSHOTS],
         [b'5', ..] => &["shards-and-controllers-lab-5", VERSIONS, ELECTIONS, LOG],
-        [b'6', ..] => &["rafts-extensions-lab-6", ELECTIONS, LOG, CRASHES, SNAPSHOTS, VIEW],
+        b"6D" => &[MEMBERS, EXTENSIONS, ELECTIONS, LOG, CRASHES, SNAPSHOTS, VIEW],
+        [b'6', ..] => &[EXTENSIONS, ELECTIONS, LOG, CRASHES, SNAPSHOTS, VIEW, MEMBERS],
         _ => &[],
     }
 }
@@ -179,6 +182,9 @@ mod tests {
             ("4B", "what clients saw is not linearizable", "#the-service-4a-4b"),
             ("5A", "the service stops when a minority is away", "#shards-and-controllers-lab-5"),
             ("6C", "too many milliseconds for 9 reads in a row", "#rafts-extensions-lab-6"),
+            ("6A", "two leaders in one term", "#elections"),
+            ("6D", "two leaders in one term", "#members-and-learners-6d"),
+            ("6D", "no leader", "#members-and-learners-6d"),
             ("7A", "this never happened: a client is served", "#in-every-lab"),
         ] {
             let advice = run(part, &[]).usual_causes(title).unwrap();
