@@ -1,22 +1,25 @@
 //! Draws voters, learners and leases in the timeline.
 //!
 //! Each server's role comes from its `extended_view`. If the solution provides no view, roles come from the latest
-//! committed configuration, and leases are not shown. This module only observes, so it does not affect the run.
+//! delivered configuration, and leases are not shown. This module only observes, so it does not affect the run.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use labrecord::model::{EventKind, Run, micros};
+use labrecord::model::{EventKind, Micros, Run, micros};
 use labrpc::NetEventKind;
 use labrt::sim;
 use labrt::time::Duration;
 use labtester::nemesis::server;
 use labtester::{Cluster, Extension, text};
+use labworld::view::{USED, ViewUse};
 use parking_lot::Mutex;
-use raftapi::{LogIndex, ServerId};
+use raftapi::{EntryId, LogIndex, ServerId};
 use raftext::{Configuration, ExtendedView};
+use timeline::replay::Replay;
 
 use crate::cluster::Shared;
-use crate::configurations::{Configurations, describe};
+use crate::configurations::{Configurations, can_decide, describe};
 
 /// A server's view at one instant.
 struct Sample {
@@ -30,13 +33,14 @@ struct Sample {
 pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
     let samples = Arc::new(Mutex::new(Vec::new()));
     let (sampled, observed) = (Arc::clone(&samples), Arc::clone(shared));
+    let uses_views = USED.get() != Some(&ViewUse::Nothing);
     cluster.network().observe(move |event| {
         let sender = match event.kind {
             NetEventKind::RequestSent | NetEventKind::ReplyDelivered => server(event.from),
             NetEventKind::ReplySent => server(event.to),
             _ => None,
         };
-        let Some(sender) = sender else { return };
+        let Some(sender) = sender.filter(|_| uses_views) else { return };
         // On `ReplyDelivered`, the server has not handled the reply yet. A lease that the reply renews therefore
         // appears only in the next sample.
         let view =
@@ -71,10 +75,27 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
 
 fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sample]) {
     let has_views = !samples.is_empty();
+    let mut previous = &configurations.at(LogIndex(0)).configuration;
     for committed in configurations.since(LogIndex(0)) {
         let from = micros(committed.at);
         let kind = if committed.configuration.is_joint() { "joint" } else { "voters" };
-        run.track("committed").begin(from, format!("{kind} {}", committed.configuration));
+        let mut label = format!("{kind} {}", committed.configuration);
+        // A buggy server may deliver a configuration that is not committed. Depending on the design, committing it takes
+        // a majority of its own voters or of the previous ones.
+        let holders = holders(run, committed.id, from);
+        let could_commit =
+            [previous, &committed.configuration].iter().any(|voters| can_decide(voters, &holders));
+        if committed.id.index == LogIndex(0) {
+            label = format!("none yet; initial {label}");
+        } else if !holders.is_empty() && !could_commit {
+            label = format!(
+                "{label}, although {} has reached only {}",
+                committed.id,
+                text::list(&holders)
+            );
+        }
+        run.track("delivered").begin(from, label);
+        previous = &committed.configuration;
         if committed.id.index == LogIndex(0) || !has_views {
             for server in (0..run.servers).map(ServerId) {
                 draw_role(run, server, committed.at, &committed.configuration);
@@ -98,6 +119,21 @@ fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sampl
     for (at, server) in crashes {
         run.server_track(server, "member").end(at);
     }
+}
+
+/// Returns the servers whose view has shown this entry by `time`.
+fn holders(run: &Run, entry: EntryId, time: Micros) -> Vec<ServerId> {
+    let mut replay = Replay::new(run.servers);
+    let mut holders = BTreeSet::new();
+    for event in run.events.iter().take_while(|event| event.at <= time) {
+        replay.step(event);
+        let holds =
+            |server: &usize| replay.servers[*server].memory.holds(entry.index.0, entry.term.0);
+        holders.extend(
+            event.server.filter(|server| *server < run.servers).filter(holds).map(ServerId),
+        );
+    }
+    holders.into_iter().collect()
 }
 
 /// Adds a timeline marker for the last snapshot that a server loaded. Omits the marker if the server's last sampled
