@@ -218,8 +218,8 @@ fn expect_recovery_to_free_space(world: &World, service: &Sharded, shards: &[Sha
         let failure = Failure::budget("snapshots are too large after a recovery")
             .expected("when recover has returned, the shards that have moved are deleted at their old owners")
             .observed(format!(
-                "the snapshots of G1 and G2 had {before} bytes together, with a value of {VALUE} in each shard. A \
-                 controller that moved {} shards to {to} died after call {call}. After the recovery, they have {after}",
+                "the snapshots of G1 and G2 had {before} bytes together, with a value of {VALUE} in each shard. \
+                 After a move of {} shards to {to}, and a recovery, they have {after}",
                 shards.len()
             ))
             .about(&shards[0].to_string());

@@ -34,7 +34,7 @@ const fn history(title: &'static str) -> Lab {
 fn refuses() -> ! {
     Failure::liveness(titles::COMMAND_REFUSED)
         .expected("a leader accepts commands until it learns that it has been replaced (Raft 5.3)")
-        .observed(format!("{TRIES} leaders refused a command right after they were disconnected"))
+        .observed(format!("{TRIES} leaders in a row refused a command"))
         .hint("how start() decides that this server is not the leader")
         .raise()
 }

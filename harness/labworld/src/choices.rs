@@ -370,6 +370,12 @@ impl Choices {
 }
 
 impl World {
+    /// Returns `true` if shrinking has chosen this run's faults. The scenario's own account of them may then be false.
+    pub fn is_shrunk(&self) -> bool {
+        let Subset { faults, messages, .. } = &self.choices().kept;
+        faults.is_some() || messages.is_some()
+    }
+
     /// Ends the run without a verdict if shrinking has omitted a fault. Call this wherever a
     /// missing fault could make a correct solution fail.
     pub fn rely_on_all_faults(&self) {

@@ -89,7 +89,7 @@ impl ExtCluster {
     }
 
     /// Checks that a leader keeps its role and its term for `length`. The failure report prints
-    /// `situation` after the word "while".
+    /// `situation` after the word "while", or the [actual state](labworld::Group::circumstances) if the run is shrunk.
     pub fn expect_leader_stays(&self, leader: ServerId, length: Duration, situation: &str) {
         self.expect_to_stay(leader, length, situation, "");
     }
@@ -116,12 +116,12 @@ impl ExtCluster {
             return;
         }
         let now = at(sim::elapsed());
-        let states = self.describe_states();
+        let (states, situation) = (self.describe_states(), self.describe_situation(situation));
         Failure::liveness(DEPOSED)
             .servers([leader])
             .term(term)
             .expected(format!(
-                "a leader that gets replies from a majority keeps its role and its term while \
+                "a leader that gets replies from a majority keeps its role and its term \
                  {situation} (dissertation 4.2.3, 9.6)"
             ))
             .observed(format!("{leader} led {term}; {now} the servers are: {states}"))
@@ -135,6 +135,7 @@ impl ExtCluster {
         if self.propose(leader).is_some() {
             return;
         }
+        let when = self.circumstances(when);
         Failure::liveness("a leader refuses a command without a reason")
             .servers([leader])
             .expected(format!("the leader accepts commands {when} (dissertation 3.10)"))
@@ -245,7 +246,7 @@ impl ExtCluster {
     }
 
     /// Checks that some server applies a new command within 10 s. A majority of the voters must be
-    /// connected to each other. The failure report prints `situation` after the word "while".
+    /// connected to each other. `situation` is as in [`expect_leader_stays`](Self::expect_leader_stays).
     pub fn expect_progress(&self, situation: &str, hint: &str) {
         self.expect_progress_within(AGREEMENT, situation, hint);
     }
@@ -278,10 +279,22 @@ impl ExtCluster {
             titles::COMMAND_REFUSED => ("a leader keeps refusing commands", of_refusal),
             _ => ("a connected majority makes no progress", hint),
         };
+        let situation = self.describe_situation(situation);
         Failure { title: title.to_owned(), ..failure }
-            .expected(format!("a command is committed within {} while {situation}", span(patience)))
+            .expected(format!("a command is committed within {} {situation}", span(patience)))
             .hint(hint)
             .raise();
+    }
+
+    /// Returns `while` and the test's `situation`, unless shrinking may have made that false.
+    pub(crate) fn describe_situation(&self, situation: &str) -> String {
+        let mut text = self.circumstances(&format!("while {situation}"));
+        // Who is connected says little without knowing who votes.
+        let last = self.history().configurations.latest().clone();
+        if self.world().is_shrunk() && last.id.index.0 > 0 {
+            text = format!("{text}; the last configuration delivered is {}", last.configuration);
+        }
+        text
     }
 
     /// Describes the role and the term of every server.
@@ -289,6 +302,7 @@ impl ExtCluster {
         let describe = |server| match self.look(server) {
             Some((term, true)) => format!("{server} leader in {term}"),
             Some((term, false)) => format!("{server} not leading in {term}"),
+            None if self.is_paused(server) => format!("{server} paused"),
             None => format!("{server} down"),
         };
         self.servers().map(describe).collect::<Vec<_>>().join(", ")

@@ -70,10 +70,15 @@ impl Sharded {
     /// Checks that configuration `num` has been published, and returns the current configuration.
     ///
     /// `when` is used in the failure report. It describes the event by which the configuration should have been
-    /// published, such as "its controller has returned".
+    /// published, such as "its controller has returned". A shrunk run's report omits it, since it may mention a fault.
     pub fn expect_published(&self, num: ConfigNum, when: &str) -> Config {
         let config = self.query();
         if config.num < num {
+            let when = if self.world.is_shrunk() {
+                "the last call that should publish it has returned"
+            } else {
+                when
+            };
             let failure = explain::not_published(&self.journal.lock(), num, when);
             failure.raise();
         }

@@ -48,6 +48,21 @@ mod failing {
 
     #[test]
     #[ignore = "it fails on purpose"]
+    fn describes_its_faults() {
+        Test::new("", "one crash too many").run(|world| {
+            *world.measures().environment.lock() = Some("two crashes".to_owned());
+            let servers = two_servers(world);
+            servers.servers().for_each(|server| servers.crash(server));
+            if !servers.is_running(S1) {
+                Failure::liveness("a rule")
+                    .expected(servers.circumstances("while both are down"))
+                    .raise();
+            }
+        });
+    }
+
+    #[test]
+    #[ignore = "it fails on purpose"]
     fn keeps_a_command() {
         Test::new("", "two commands").run(|world| {
             world.client().operation("optional", || ());
@@ -98,6 +113,16 @@ fn waits_are_shortened_if_the_rule_holds_in_every_run() {
         text.contains("shrunk 20 faults to 3 (") && text.contains("a rule observed 2 s"),
         "{text}"
     );
+}
+
+#[test]
+fn a_fault_that_is_gone_is_not_described() {
+    let mut test = failing(this_program(), "describes_its_faults");
+    test.env("LAB_SHRINK", "no");
+    assert!(words(&screen(test)).contains("expected while both are down"));
+    let text = words(&screen(failing(this_program(), "describes_its_faults")));
+    assert!(text.contains("expected while S0 is up and connected; S1 is down"), "{text}");
+    assert!(text.contains("setup before shrinking, two crashes"), "{text}");
 }
 
 #[test]

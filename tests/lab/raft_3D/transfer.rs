@@ -464,7 +464,7 @@ fn expect_heartbeats_without(cluster: &Cluster, absent: ServerId) {
             .servers([leader, other])
             .expected("a leader sends heartbeats to every follower, whatever the others need (Raft 5.2)")
             .observed(format!(
-                "{leader} leads {term}, and {absent} is down. For {}, starting {}, {leader} sent {other} no request",
+                "{leader} leads {term}. For {}, starting {}, {leader} sent {other} no request",
                 span(3 * ELECTION_TIMEOUT),
                 at(since)
             ))

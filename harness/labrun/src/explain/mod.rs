@@ -151,7 +151,8 @@ impl TestCase {
 
         let Record { warnings, environment, .. } = self.record(seed, run).base;
         record.warnings = warnings;
-        record.environment = environment;
+        // The seed chooses the environment, so it also lists the faults that shrinking has removed.
+        record.environment = environment.map(|text| format!("before shrinking, {text}"));
     }
 
     /// Reruns with recording enabled, adds the findings to the record, and returns the timeline page. The page

@@ -17,5 +17,10 @@ pub(super) fn steps(scenarios: &Track, record: &Record) -> Option<String> {
         scenarios.markers.iter().filter(|step| (*from..to.unwrap_or(u64::MAX)).contains(&step.at));
     let steps: Vec<_> = own.map(|step| format!("  {}  {}", seconds(step.at), step.text)).collect();
     let remark = "These steps can also expose a bug in another rule (see \"Directed scenarios\" in the book)";
-    Some(format!("{what} in or after {label}. {remark}:\n{}", steps.join("\n")))
+    let caveat = if record.shrunk.is_some() {
+        ". Their faults happen only if shrinking has kept them"
+    } else {
+        ""
+    };
+    Some(format!("{what} in or after {label}. {remark}{caveat}:\n{}", steps.join("\n")))
 }

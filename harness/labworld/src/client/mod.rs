@@ -320,7 +320,7 @@ impl<T> Begun<T> {
     }
 
     /// Waits for the task to finish and returns its result. Fails the run if the task is still running at
-    /// `since + limit`. `what` describes the task in the report.
+    /// `since + limit`. `what` describes the task in the report, unless the run is [shrunk](World::is_shrunk).
     pub fn expect_done_within(self, limit: Duration, since: Instant, what: &str) -> T {
         self.expect_within(limit, since, what, "")
     }
@@ -333,6 +333,7 @@ impl<T> Begun<T> {
         }
         if !self.has_ended() {
             let Client { world, name, is_confined, .. } = &self.client;
+            let what = if world.is_shrunk() { "the client's work" } else { what };
             let failure = Failure::liveness(labrecord::ENDLESS_OPERATION)
                 .about(name)
                 .expected(format!("{what} ends within {}", span(limit)))

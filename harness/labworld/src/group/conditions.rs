@@ -70,8 +70,10 @@ impl Drop for LinkConditions {
 impl LinkConditions {
     fn set(&self, conditions: Option<Conditions>) {
         let group = &self.group;
+        let is_fault = conditions.is_some_and(|conditions| conditions != Conditions::reliable());
         let conditions = conditions.map(|conditions| group.world().in_effect(conditions));
         for (from, to) in &self.links {
+            group.shared.faulty_links[from.0].set(*to, is_fault);
             let network = group.world().network();
             network.set_link_conditions(group.name_of(*from), group.name_of(*to), conditions);
         }
@@ -231,7 +233,7 @@ impl Group {
 }
 
 /// Describes links as in `between S0 and S1`, or `from S0 to S1 and S2, and from S1 and S2 to S0`.
-fn describe(links: &[(ServerId, ServerId)]) -> String {
+pub(super) fn describe(links: &[(ServerId, ServerId)]) -> String {
     let mut receivers = BTreeMap::<ServerId, Vec<ServerId>>::new();
     for (from, to) in links {
         receivers.entry(*from).or_default().push(*to);

@@ -93,7 +93,8 @@ impl Monitor for () {}
 /// Shrinking reruns a scenario with some faults omitted (see [`crate::choices`]). To keep the
 /// scenario on the same path, [`is_up`](Self::is_up), [`connected`](Self::connected) and similar
 /// methods answer as if every fault had been injected. Checks should use methods that return the
-/// actual state, such as [`reachable`](Self::reachable).
+/// actual state, such as [`reachable`](Self::reachable). A failure's text should mention faults only through
+/// [`circumstances`](Self::circumstances).
 #[derive(Clone)]
 pub struct Group {
     shared: Arc<Shared>,
@@ -112,6 +113,8 @@ struct Shared {
     paused: ServerSet,
     /// Servers that the scenario believes are down, but that are still running because shrinking omitted the crash.
     skipped_crashes: ServerSet,
+    /// For each sender, the receivers whose link has a [`LinkConditions`] fault.
+    faulty_links: Vec<ServerSet>,
     incarnations: Incarnations,
 }
 
@@ -168,6 +171,7 @@ impl Group {
             running: ServerSet::default(),
             paused: ServerSet::default(),
             skipped_crashes: ServerSet::default(),
+            faulty_links: (0..servers).map(|_| ServerSet::default()).collect(),
             incarnations: Incarnations::new(servers),
         };
         Group { shared: Arc::new(shared) }

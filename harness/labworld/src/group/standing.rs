@@ -4,8 +4,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use labdisk::ServerId;
+use labrt::sim;
 
-use super::Group;
+use super::{Group, conditions};
+use crate::text::list;
 
 /// A set of servers. It uses an atomic rather than a lock, so that reading it does not affect
 /// scheduling.
@@ -98,5 +100,48 @@ impl Group {
     #[inline]
     pub fn is_paused(&self, server: ServerId) -> bool {
         self.shared.paused.has(server)
+    }
+
+    /// Returns a phrase about the current faults, for a failure report. Calling this does not affect scheduling.
+    ///
+    /// `described` is the scenario's own phrase, such as `while the leader is down`. A [shrunk](crate::World::is_shrunk)
+    /// run may lack the faults that it mentions, so the result is then the actual state, as in `while S0 and S1 are up
+    /// and connected; S2 is down`.
+    pub fn circumstances(&self, described: &str) -> String {
+        if !self.world().is_shrunk() {
+            return described.to_owned();
+        }
+        let Some(sides) = sim::observe(|| self.sides()) else { return "in this run".to_owned() };
+        let connected = sides.concat();
+        let state = |server: &ServerId| match server {
+            _ if !self.is_running(*server) => "down",
+            _ if self.is_paused(*server) => "paused",
+            _ if !connected.contains(server) => "disconnected",
+            _ if sides.len() > 1 => "up",
+            _ => "up and connected",
+        };
+
+        let mut clauses = Vec::new();
+        for wanted in ["up and connected", "up", "disconnected", "paused", "down"] {
+            let servers: Vec<_> = self.servers().filter(|server| state(server) == wanted).collect();
+            let verb = if servers.len() == 1 { "is" } else { "are" };
+            clauses.extend(
+                (!servers.is_empty()).then(|| format!("{} {verb} {wanted}", list(&servers))),
+            );
+        }
+        if sides.len() > 1 {
+            let sides: Vec<_> = sides.iter().map(|side| list(side)).collect();
+            clauses.push(format!("the partition is {}", sides.join(" | ")));
+        }
+        let links = self.servers().flat_map(|from| self.servers().map(move |to| (from, to)));
+        let faulty: Vec<_> =
+            links.filter(|(from, to)| self.shared.faulty_links[from.0].has(*to)).collect();
+        if !faulty.is_empty() {
+            clauses.push(format!(
+                "messages {} may be lost, late or repeated",
+                conditions::describe(&faulty)
+            ));
+        }
+        format!("while {}", clauses.join("; "))
     }
 }

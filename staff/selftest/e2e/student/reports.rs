@@ -237,6 +237,29 @@ fn reports_start_from_what_was_lost() {
         "-p shardkv-lab 5A::paused_at_every_call",
     )
     .has("Shard.Freeze; at G");
+    check_report_of_an_uncommitted_configuration(&labs);
+}
+
+fn check_report_of_an_uncommitted_configuration(labs: &Folder) {
+    // A leader that removes itself from a cluster of two commits that alone.
+    let commits = "if self.configuration.voters.len() == 1 && !self.configuration.is_joint() {
+        self.persist();
+        self.commit_up_to(id.index);
+    }";
+    let append = r#"debug!(target: "log", "starts {id}");"#;
+    let _bug = labs.replace("raft/src/replication.rs", append, &format!("{append} {commits}"));
+    let view = "-> Option<ExtendedView> {";
+    let empty = format!("{view} if true {{ return Some(ExtendedView::default()); }}");
+    let _view = labs.replace("raft/src/extensions/handle.rs", view, &empty);
+
+    let test = "cargo test -p raftext-lab a_removed_server_may_have_to_campaign";
+    for (view, is_used) in [("yes", true), ("no", false)] {
+        let report = labs.fails(&format!("LAB_VIEW={view} {test}"));
+        report.has("while S0 and S1 are up and connected").lacks("during its own removal");
+        report.has("#members-and-learners-6d").lacks("[committed]");
+        assert_eq!(report.count("has reached only S") > 0, is_used, "{}", report.0);
+        assert_eq!(labs.read(&report.field("timeline")).contains("outside: {}"), is_used);
+    }
 }
 
 #[test]
@@ -297,7 +320,7 @@ fn a_harmless_exit_does_not_hide_a_missing_step() {
         &format!("{deliver} && (state.is_leader() || state.view().commit_index.0 < 2)"),
     );
     let report = labs.fails("LAB_SHRINK=no LAB_WHEN=no cargo test raft_3B::basic_agree");
-    report.has("the task 'warm-up'").has("hint check what a follower does with leaderCommit");
+    report.has("the task 'warm-up'").has("hint check what applies entries");
     assert!(!report.field("debug").contains("@1.000"), "{}", report.0);
 }
 
