@@ -196,6 +196,26 @@ fn only_init_and_a_wholly_new_cluster_create_a_founder() {
 }
 
 #[test]
+fn a_running_peer_with_lab_6_objects_only_to_a_second_init() {
+    let cluster = extended("one-by-one", 2, 0);
+    cluster.kill_all();
+    shell(&cluster, "rm -r S0 S1");
+    let init = |server| raftd(&["init", cluster.path(server, ".toml").to_str().unwrap()]);
+    for server in [0, 1] {
+        assert_eq!(init(server), "");
+        cluster.revive(server).unwrap();
+        eventually(|| cluster.address(server));
+    }
+    call(&cluster, 0, &["SET", "k", "v"]);
+    let log = fs::read_to_string(cluster.path(0, ".log")).unwrap();
+    assert!(!log.contains("but S1 does not"), "{log}");
+
+    cluster.kill(1);
+    shell(&cluster, "rm -r S1");
+    assert!(init(1).contains("S0 reports that S1 previously ran"));
+}
+
+#[test]
 fn an_interrupted_init_can_be_repeated() {
     let (scratch, silent) = (options("init", 2).folder, TcpListener::bind("127.0.0.1:0").unwrap());
     let _ = fs::remove_dir_all(&scratch);

@@ -221,14 +221,16 @@ pub(super) fn admit(
     if recovery::supersedes(&member.cluster, &hello.cluster) {
         return Err(Refusal::CallerLostData(from));
     }
-    // A server that has lost its data no longer knows that it has joined, so its size and its mode say nothing.
+    // A server that has lost its data no longer knows that it has joined, so its size says nothing.
     let known = identity.and_then(|identity| identity.of(from));
     let is_replaced = known.zip(introduction.as_ref()).is_some_and(|(id, caller)| id != caller.id);
     let size = if is_replaced { member.size } else { hello.size };
     Hello { size, ..hello }
         .check(member, is_extended || caller_is_extended)
         .map_err(Refusal::Other)?;
-    if caller_is_extended != is_extended && !is_replaced {
+    // A probe's mode does not matter: it makes no calls, and `raftd init` has not chosen one yet.
+    let is_probe = report.is_some_and(|report| report.is_probe);
+    if caller_is_extended != is_extended && !is_probe {
         let [with, without] = if is_extended { [member.me, from] } else { [from, member.me] };
         return refuse(format!(
             "S{with} uses the extensions of Lab 6, but S{without} does not: see `raftd serve --help`"
@@ -239,7 +241,7 @@ pub(super) fn admit(
         return refuse(format!("the caller cannot prove that it is S{from}"));
     }
     if let (Some(identity), Some(caller)) = (identity, introduction) {
-        compare_data(identity, from, &caller, report.is_some_and(|report| report.is_probe))?;
+        compare_data(identity, from, &caller, is_probe)?;
     }
     Ok((from, report))
 }
