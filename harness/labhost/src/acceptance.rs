@@ -84,8 +84,11 @@ fn record(folder: &Path, id: &str) -> io::Result<()> {
     let lock = File::options().write(true).open(folder.join(LOCK))?;
     lock.set_len(0)?; // renews the change time
     lock.sync_all()?;
-    disk::replace(folder, FILE, line(&lock_time(folder)?, id).as_bytes())?;
-    // A waiver must not get into a backup, where it would excuse the next copy too.
+    disk::replace(folder, FILE, line(&lock_time(folder)?, id).as_bytes())
+}
+
+/// Keeps waivers out of backups, where they would excuse the next copy too. An operator may create one after the wait.
+pub(crate) fn remove_waivers(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         if entry.file_name().to_string_lossy().starts_with(WAIVER) {
@@ -133,13 +136,11 @@ mod tests {
         assert_eq!([5, 9, 4].map(|saves| start(folder, saves)), [Accepted, Accepted, Copied]);
         assert_eq!(Acceptance::of(folder, ID + 1, &open(folder, 5)), Copied);
 
-        let waiver = folder.join(format!("{WAIVER}2"));
         for name in [LOCK, "positions"] {
             backdate(&folder.join(name));
-            fs::write(&waiver, "").unwrap();
             assert_eq!(start(folder, 5), Copied, "{name}");
             accept(folder);
-            assert!(start(folder, 5) == Accepted && !waiver.exists(), "{name}");
+            assert_eq!(start(folder, 5), Accepted, "{name}");
         }
 
         let earlier_run = fs::read_to_string(folder.join(FILE)).unwrap();

@@ -11,7 +11,7 @@ use raftapi::harness::Disk as _;
 use raftapi::{ApplyMsg, Persister, SnapshotWrite};
 use raftext::Extension;
 
-use crate::acceptance::{Acceptance, WAIVER};
+use crate::acceptance::{self, Acceptance, WAIVER};
 use crate::data::Data;
 use crate::extended::Start;
 use crate::log::{Complaints, TOPIC};
@@ -130,6 +130,9 @@ impl Host {
         let (data, complaints, mut counted) = (Arc::clone(&self.data), Complaints::default(), 0);
         labrt::thread::spawn(move || {
             loop {
+                if let Err(error) = acceptance::remove_waivers(&data.folder) {
+                    complaints.log(format!("cannot remove the files `{WAIVER}*`: {error}"));
+                }
                 labrt::time::sleep(SAVE_POSITIONS);
                 if let Err(error) = data.positions.save() {
                     complaints.log(format!("cannot save the positions of its peers: {error}"));

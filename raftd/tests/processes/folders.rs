@@ -301,13 +301,15 @@ fn a_moved_server_waits_once_and_only_for_members_that_are_not_gone() {
     cluster.kill_all();
     shell(&cluster, copy);
     waits_for(&cluster, 1);
-    fs::write(cluster.path(0, "/accept-without-S1"), "").unwrap();
+    // The second waiver comes too late. Neither may stay, or it would get into a backup.
+    let waiver = cluster.path(0, "/accept-without-S1");
     for _ in 0..2 {
-        eventually(|| cluster.address(0));
-        cluster.kill(0);
-        cluster.revive(0).unwrap();
+        fs::write(&waiver, "").unwrap();
+        eventually(|| cluster.address(0).filter(|_| !waiver.exists()));
     }
-    assert!(!cluster.path(0, "/accept-without-S1").exists());
+    cluster.kill(0);
+    cluster.revive(0).unwrap();
+    eventually(|| cluster.address(0));
 }
 
 #[test]
