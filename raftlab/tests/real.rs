@@ -178,7 +178,7 @@ fn servers_without_data_cannot_start_over_together() {
         fs::remove_dir_all(processes.folder.path().join(format!("S{me}"))).unwrap();
         processes.start(me)
     });
-    emptied[0].logs("has seen its new data folder; S2");
+    emptied[0].logs("has seen its new data folder; S2 at ");
     assert!(processes.cluster.connect(|servers| servers[0].call(&Swap(vec![1]))).unwrap().is_err());
     let _witness = processes.start(2);
     for server in emptied {

@@ -172,8 +172,11 @@ impl Host {
                     tracing::warn!(target: TOPIC, "goes on without the verdict of S{peer}");
                     return false;
                 }
-                let cause = wire::cause(&error);
-                complaints.log(format!("waits until every server has seen its {kind} data folder; S{peer}: {cause}"));
+                let place = peers.address(peer).map(|address| format!(" at {address}"));
+                let (place, cause) = (place.unwrap_or_default(), wire::cause(&error));
+                complaints.log(format!(
+                    "waits until every server has seen its {kind} data folder; S{peer}{place}: {cause}"
+                ));
                 complaints.log(format!(
                     "can go on without S{peer} if that server is gone for good, but may then undo acknowledged writes: \
                      create the file `{waiver}` in its data folder"
