@@ -43,7 +43,7 @@ fn client(kv: &KvCluster) -> (Sender<Op>, Begun<()>) {
                 Op::Put(key, value) => client.put(&key, &value),
                 Op::Append(key, value) => {
                     client.append(&key, &value);
-                    client.get(&key); // raftd also reads after an append, to get the length
+                    client.get(&key); // shows a lost or repeated append before a put can hide it
                 }
             }
         }
