@@ -18,7 +18,7 @@ pub(super) fn steps(scenarios: &Track, record: &Record) -> Option<String> {
     let steps: Vec<_> = own.map(|step| format!("  {}  {}", seconds(step.at), step.text)).collect();
     let remark = "These steps can also expose a bug in another rule (see \"Directed scenarios\" in the book)";
     let caveat = if record.shrunk.is_some() {
-        ". Their faults happen only if shrinking has kept them"
+        ". Shrinking may have removed some of their faults and commands"
     } else {
         ""
     };

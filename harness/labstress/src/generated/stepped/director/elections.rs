@@ -176,9 +176,16 @@ impl Director<'_> {
         self.network.clear();
         let Some((term, false)) = self.cluster.look(server) else { return };
         let since = sim::elapsed();
+        let served = || self.cluster.network().requests_served(self.cluster.name_of(server));
+        // Shrinking may let a heartbeat through, which resets even a correct timer.
+        let served_before = served();
+        let is_alone = || {
+            self.cluster.all_faults_applied()
+                && (!self.cluster.world().is_shrunk() || served() == served_before)
+        };
         self.time_out(server);
         // The jump only saves time. The verdict depends on time that has really passed.
-        while !self.cluster.has_called_since(server, since) && self.cluster.all_faults_applied() {
+        while !self.cluster.has_called_since(server, since) && is_alone() {
             if sim::elapsed() > since + PROGRESS {
                 Failure::liveness("a server never starts an election")
                     .servers([server])
