@@ -223,28 +223,43 @@ fn a_thread_local_buffer_does_not_hide_a_race() {
 }
 
 #[test]
-#[ignore = "another test reads its output"]
-fn counts_with_a_buffer() {
-    let test = scenario("a buffer").default_runs(10);
-    assert!(test.count_failures(|world| in_two_tasks(world, use_a_buffer)).failed.is_empty());
+fn a_shared_buffer_fails_if_the_test_asks_for_stalls_everywhere() {
+    let test = scenario("a buffer").with_stalls_everywhere();
+    test.expect_failure("already borrowed", |world| in_two_tasks(world, use_a_buffer));
 }
 
 #[test]
-fn an_overruled_failure_gets_a_warning_even_in_a_count() {
-    let (passes, printed) = run("counts_with_a_buffer", &[]);
-    assert!(passes && printed.contains("this can hide a bug"), "{printed}");
-}
-
-#[test]
-fn a_checker_in_a_thread_local_still_fails_every_seed() {
+fn a_buffer_does_not_blind_a_checker_in_a_thread_local() {
     thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
     let tally = scenario("a shared checker").default_runs(10).count_failures(|world| {
         in_two_tasks(world, |call| {
-            call();
+            use_a_buffer(call);
             assert!(CALLS.replace(CALLS.get() + 1) < 90);
         });
     });
     assert_eq!(tally.failed.len(), 10, "{tally}");
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn racy_with_a_checker() {
+    thread_local!(static LAST: Cell<u64> = const { Cell::new(0) });
+    scenario("a race and a checker").run(|world| {
+        let last = AtomicU64::new(0);
+        in_two_tasks(world, move |call| {
+            let token = last.load(SeqCst) + 1;
+            call();
+            last.store(token, SeqCst);
+            assert!(LAST.replace(token) != token, "{TWICE}");
+        });
+    });
+}
+
+#[test]
+fn a_checker_in_a_thread_local_finds_a_race() {
+    let (passes, report) = run("racy_with_a_checker", &[]);
+    assert!(!passes && report.contains(TWICE), "{report}");
+    assert!(report.contains("passes if each task has its own thread-local variables"), "{report}");
 }
 
 fn hold_a_std_lock(world: &World) {

@@ -58,6 +58,8 @@ pub struct Test {
     pub(crate) seeds_std_hashers: bool,
     pub(crate) has_stalls: bool,
     pub(crate) stall_points: StallPoints,
+    /// `true` if a run in which two tasks borrow a thread-local `RefCell` is repeated with one OS thread per task.
+    pub(crate) excuses_shared_borrows: bool,
     /// Switches a new world to the library's stricter defaults. `None` in other tests.
     pub(crate) make_strict: Option<fn(&World)>,
     pub(crate) max_calls: Option<u32>,
@@ -94,6 +96,7 @@ impl Test {
             seeds_std_hashers: false,
             has_stalls: false,
             stall_points: StallPoints::BothSides,
+            excuses_shared_borrows: false,
             make_strict: None,
             max_calls: None,
             max_steps: None,
@@ -176,9 +179,10 @@ impl Test {
 
     /// Like [`with_stalls`](Self::with_stalls), but a task can also stall in calls that never switch tasks otherwise: a
     /// one-way send, closing a channel, using a `Persister`, `len`, `is_locked` and `is_finished`. This is the default in
-    /// `raftlab::test::scenario`.
+    /// `raftlab::test::scenario`, except that there, a thread-local `RefCell` may stay borrowed during such a call.
     pub const fn with_stalls_everywhere(self) -> Test {
-        Test { stall_points: StallPoints::Everywhere, ..self.with_stalls() }
+        let stall_points = StallPoints::Everywhere;
+        Test { stall_points, excuses_shared_borrows: false, ..self.with_stalls() }
     }
 
     /// Limits [stalls](Self::with_stalls_everywhere) to the calls that can switch tasks anyway. Use this for code that
@@ -191,7 +195,8 @@ impl Test {
     /// world, such as its file system's rules. It is skipped for replay files that predate them.
     #[doc(hidden)]
     pub const fn strict(self, make_strict: fn(&World)) -> Test {
-        Test { make_strict: Some(make_strict), ..self.with_stalls_everywhere().seed_std_hashers() }
+        let test = self.with_stalls_everywhere().seed_std_hashers();
+        Test { make_strict: Some(make_strict), excuses_shared_borrows: true, ..test }
     }
 
     /// Turns [stalls](Self::with_stalls) off. Use this for a scenario that depends on sub-millisecond timing.

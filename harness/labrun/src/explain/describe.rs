@@ -166,6 +166,9 @@ impl TestCase {
         if self.needs_stalls(seed, shrunk.as_ref().unwrap_or(options), run) {
             record.warnings.push(NEEDS_STALLS.to_owned());
         }
+        if record.does_not_repeat.is_none() {
+            record.warnings.extend(self.warning_of_thread_locals(seed, options, run));
+        }
         drop(muted);
 
         // The report quotes the output of the most recent run, so run the shrunk version once more.
