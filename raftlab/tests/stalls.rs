@@ -321,6 +321,45 @@ fn a_lost_lock_does_not_hang_the_test_binary() {
 }
 
 #[test]
+#[ignore = "it fails on purpose"]
+fn poisons_a_lasting_lock() {
+    #[expect(clippy::disallowed_types, reason = "the simulator cannot see this lock")]
+    static LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    scenario("a static lock").run(|world| {
+        let _task = world.client().begin(|| {
+            loop {
+                thread::sleep(Duration::from_micros(200));
+                let _held = LOCK.lock().unwrap();
+                _ = channel::never::<()>().len();
+            }
+        });
+        world.sleep(Duration::from_millis(2));
+    });
+}
+
+#[test]
+fn a_lock_that_an_earlier_seed_poisoned_is_reported_with_its_opt_out() {
+    let (passes, report) = run("poisons_a_lasting_lock", &[]);
+    assert!(!passes && report.contains("then poisons the lock"), "{report}");
+    assert!(report.contains("`stall_only_at_switches()`"), "{report}");
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn logs_a_length() {
+    scenario("a length in the log").run(|world| {
+        in_two_tasks(world, |_| tracing::info!("{}", channel::never::<()>().len()));
+        panic!("this run needs a timeline");
+    });
+}
+
+#[test]
+fn a_log_line_that_stalls_is_reported_with_its_opt_out() {
+    let (_, report) = run("logs_a_length", &[("LAB_SHRINK", "no"), ("LAB_SEED", "2")]);
+    assert!(report.contains("stall in a call such as `len`"), "{report}");
+}
+
+#[test]
 #[ignore = "it leaves a thread spinning"]
 fn counts_an_endless_loop() {
     let tally = scenario("an endless loop").count_failures(|world| {

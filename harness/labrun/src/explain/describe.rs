@@ -8,7 +8,7 @@ use labrecord::words::clip;
 use labrecord::{
     About, Cause, Exclusion, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed, Stall, Verdict,
 };
-use labrt::sim::Engine;
+use labrt::sim::{Engine, StallPoints};
 use labrt::{blame, place};
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker;
@@ -19,7 +19,7 @@ use crate::explain::{LONGEST_RECORDED, RERUNS, child, failures, notes};
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
-use crate::run::{Run, RunOptions, TestCase};
+use crate::run::{Run, RunOptions, TestCase, lost_locks};
 use crate::settings::variables::Values;
 use crate::settings::{Settings, Timelines};
 
@@ -29,6 +29,10 @@ const LONGEST_OBSERVED: usize = 50_000;
 
 const STALLED_WITH_STD_LOCK: &str = "if this task waits for one of std's locks, timing is involved: the holder \
     may have stalled in a call to raftlab. Use raftlab's locks, or call `without_stalls()` on the scenario";
+
+const POISONED: &str = "a task may have stalled with this std lock in a call that does not wait, such as a one-way \
+    send. A crash or the end of a run, even of an earlier one, then poisons the lock. Use raftlab's locks, or call \
+    `stall_only_at_switches()` on the scenario";
 
 const NEEDS_STALLS: &str = "timing is involved: this run passes if no task stalls. That points to a race, \
     unless the scenario relies on exact times or order. In that case, call `without_stalls()` on it, or \
@@ -69,6 +73,9 @@ impl TestCase {
             return record;
         };
         let rerun = self.rerun(which, &record, &Values::from_env());
+        if let Some(advice) = run.blocked_by_stall() {
+            lost_locks::exit_if_hung(&self.name, which, &advice);
+        }
         add_report(&mut record, run, failure, rerun);
         record.does_not_repeat = run.does_not_repeat.then(|| self.warning_of_chance(seed, &record));
 
@@ -199,6 +206,11 @@ impl TestCase {
             && self.run(seed, &calm).failure.is_none()
     }
 
+    /// Returns `true` if the test's tasks can stall in calls that do not wait.
+    pub(super) fn stalls_everywhere(&self) -> bool {
+        self.test.has_stalls && self.test.stall_points == StallPoints::Everywhere
+    }
+
     /// Returns a passing record with no measurements.
     pub(crate) fn blank_record(&self, seed: Seed) -> RunRecord {
         let mut record = RunRecord::new(Record::new(&self.about(), seed));
@@ -213,6 +225,8 @@ impl TestCase {
         let lock = report.blocking_lock.clone().map(|(_, lock)| lock).filter(|_| !names_lock);
         let may_be_stalled = self.test.has_stalls && run.stall == Some(Stall::Blocked);
         let stalled_holder = may_be_stalled.then(|| STALLED_WITH_STD_LOCK.to_owned());
+        let is_poisoned = self.stalls_everywhere()
+            && run.panic.as_ref().is_some_and(|panic| panic.message.contains("PoisonError"));
         let mut record = self.blank_record(seed);
         record.base = Record {
             verdict: failure.as_ref().map(|failure| failure.verdict).unwrap_or_default(),
@@ -228,6 +242,7 @@ impl TestCase {
             warnings: [
                 lock.as_slice(),
                 run.stuck_by_stall().or(stalled_holder).as_slice(),
+                is_poisoned.then(|| POISONED.to_owned()).as_slice(),
                 &report.warnings,
                 measures.remarks.lock().as_slice(),
                 &measures.notes.lock(),

@@ -49,6 +49,10 @@ pub(crate) const RERUNS: u64 = 6;
 const NO_LINES: &str = "the timeline lacks your log lines, because evaluating their arguments changes the run. \
     One may take a lock, build a hash table or panic";
 
+const NO_LINES_FOR_STALLS: &str = "the timeline lacks your log lines, because evaluating their arguments changes the \
+    run. One may take a lock, build a hash table, panic, or stall in a call such as `len`. To prevent such stalls, call \
+    `stall_only_at_switches()` on the scenario";
+
 impl TestCase {
     /// Returns `true` if the run failed, but one of `tries` reruns of its seed has a different outcome.
     pub(crate) fn fails_by_chance(
@@ -196,7 +200,8 @@ impl TestCase {
         let protocol = self.test.kit.protocol();
         let progress = has_lab_rules.then(|| happened::progress(&recording, protocol)).flatten();
         if is_same {
-            record.warnings.extend(muted.filter(|_| run.repeats()).map(|_| NO_LINES.to_owned()));
+            let no_lines = if self.stalls_everywhere() { NO_LINES_FOR_STALLS } else { NO_LINES };
+            record.warnings.extend(muted.filter(|_| run.repeats()).map(|_| no_lines.to_owned()));
             record.happened =
                 happened::lines(&happened::beside(&recording, protocol, progress.as_ref()));
             for step in happened::of(&recording, protocol) {

@@ -18,10 +18,12 @@ const PERIOD: Duration = Duration::from_secs(10);
 const IDLE: Duration = Duration::from_millis(1);
 
 /// From now on, ends the process with this advice if all its threads are waiting.
-pub(super) fn exit_if_hung(test: &str, advice: &str) {
+///
+/// Another test may merely be sleeping, so call this only when `test` fails, and with it the process.
+pub(crate) fn exit_if_hung(test: &str, which: &str, advice: &str) {
     let message = format!(
-        "error: the remaining tests make no progress, and may be waiting for a lock that was never released. A task \
-         got stuck in {test}: {advice}"
+        "error: the remaining tests make no progress, and may be waiting for a lock that was never released. To get \
+         their verdicts, run them with `--skip {test}`. A task got stuck in {test}, with {which}: {advice}"
     );
     thread::spawn(move || {
         loop {

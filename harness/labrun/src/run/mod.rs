@@ -7,7 +7,7 @@ pub(crate) mod habits;
 pub(crate) mod leaks;
 mod logged;
 mod lookahead;
-mod lost_locks;
+pub(crate) mod lost_locks;
 pub(crate) mod name;
 pub(crate) mod repeat;
 pub(crate) mod rerun;

@@ -27,7 +27,7 @@ use crate::run::lookahead::Lookahead;
 use crate::run::name::{function_of, name_of_test};
 use crate::run::repeat::Allowance;
 use crate::run::rerun::replay_variable;
-use crate::run::{Run, RunOptions, TestCase, leaks, lost_locks};
+use crate::run::{Run, RunOptions, TestCase, leaks};
 use crate::settings::variables::{Values, is_set};
 use crate::settings::{Seeds, Settings, check_runs};
 use crate::test::Test;
@@ -428,9 +428,6 @@ impl TestCase {
             }
             None => self.run(seed, options),
         };
-        if let Some(advice) = run.blocked_by_stall() {
-            lost_locks::exit_if_hung(&self.name, &advice);
-        }
         self.confirm_on_threads(seed, options, run)
     }
 }

@@ -10,7 +10,7 @@ use labworld::{Failure, World};
 
 use crate::method::Method;
 use crate::run::name::name_of_test;
-use crate::run::{RunOptions, TestCase};
+use crate::run::{RunOptions, TestCase, lost_locks};
 use crate::settings::variables::Values;
 use crate::test::Test;
 
@@ -123,6 +123,7 @@ impl Test {
             let Some(failure) = run.failure else { continue };
             // The code may well be correct, so this must not count as a bug that the scenario has found.
             if let Some(advice) = blocked_by_stall.filter(|_| !is_last(&failure)) {
+                lost_locks::exit_if_hung(&case.name, &format!("LAB_SEED={seed}"), &advice);
                 panic!("with LAB_SEED={seed}, {}: {advice}", failure.observed);
             }
             let ends_it = is_last(&failure) || run.cause == Some(Cause::StuckTask);
