@@ -14,6 +14,8 @@ use raftlab::{sync::Mutex, thread, time::Duration};
 
 use self::common::run;
 
+const S0: ServerId = ServerId(0);
+
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Number(u64);
 
@@ -62,22 +64,55 @@ fn sends_first() {
     scenario("sends first").run(|world| announce(world, false, Group::crash_at_saves));
 }
 
-#[test]
-fn a_server_that_crashes_in_its_constructor_is_restarted() {
-    scenario("saves as it starts").run(|world| {
-        let server = start_with_env(world, 1, |env| {
-            env.persister.save(vec![1], SnapshotWrite::Keep);
-            thread::spawn(move || {
+/// Calls `disturb` while a server that saves as it starts crashes at its saves. Returns `true` if it answers afterwards.
+fn answers_after(world: &World, disturb: fn(&Group)) -> bool {
+    let server = start_with_env(world, 1, |env| {
+        env.persister.save(vec![1], SnapshotWrite::Keep);
+        thread::spawn(move || {
+            loop {
                 thread::sleep(Duration::from_millis(1));
                 env.persister.save(vec![2], SnapshotWrite::Keep);
-            });
-            Service::new().on(|Number(_)| ())
+            }
         });
-        let crashes = server.crash_at_saves(0.7);
-        world.sleep(Duration::from_millis(20));
-        drop(crashes);
-        world.sleep(Duration::from_millis(20));
-        assert_eq!(world.client().end("S0").call(&Number(0)), Ok(()));
+        Service::new().on(|Number(_)| ())
+    });
+    let crashes = server.crash_at_saves(0.5);
+    disturb(&server);
+    world.sleep(Duration::from_millis(20));
+    drop(crashes);
+    world.sleep(Duration::from_millis(20));
+    world.client().end("S0").call(&Number(0)).is_ok()
+}
+
+#[test]
+fn a_server_that_crashes_at_a_save_is_restarted() {
+    let disturbances: [fn(&Group); 4] = [
+        |_| (),
+        |server| server.reboot(S0),
+        |server| {
+            let _crashes = server.crash_before_saves(0.3);
+            server.world().sleep(Duration::from_millis(20));
+        },
+        |server| {
+            server.disconnect(S0);
+            server.world().sleep(Duration::from_millis(20));
+            assert!(!server.is_reachable(S0));
+            server.connect(S0);
+        },
+    ];
+    for disturb in disturbances {
+        scenario("saves as it starts").run(move |world| assert!(answers_after(world, disturb)));
+    }
+}
+
+#[test]
+fn a_server_that_the_scenario_crashes_stays_down() {
+    scenario("stays down").run(|world| {
+        let restart_and_crash = |server: &Group| {
+            server.restart(S0);
+            server.crash(S0);
+        };
+        assert!(!answers_after(world, restart_and_crash));
     });
 }
 
@@ -91,7 +126,7 @@ fn create_a_file(world: &World) {
     let server = world.client().end("S0");
     for n in 0..10 {
         assert_eq!(server.call(&Number(n)), Ok(()));
-        lose_power(&servers, ServerId(0));
+        lose_power(&servers, S0);
     }
 }
 

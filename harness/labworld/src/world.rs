@@ -67,8 +67,8 @@ pub(crate) struct Shared {
     /// The disks of all servers, including those of earlier incarnations.
     disks: Mutex<Vec<Weak<Persister>>>,
     pub(crate) clients: Clients,
-    /// `true` if [`Group::crash_at_saves`] also crashes servers before they save.
-    pub(crate) crashes_before_saves: AtomicBool,
+    /// See [`World::crash_strictly_at_saves`].
+    pub(crate) is_strict_at_saves: AtomicBool,
     endings: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
     singletons: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
 }
@@ -130,7 +130,7 @@ impl World {
             servers: Mutex::default(),
             disks: Mutex::default(),
             clients: Clients::new(),
-            crashes_before_saves: AtomicBool::new(false),
+            is_strict_at_saves: AtomicBool::new(false),
             endings: Mutex::default(),
             singletons: Mutex::default(),
         };

@@ -65,7 +65,7 @@ pub fn scenario(title: &'static str) -> Test {
 }
 
 fn make_strict(world: &World) {
-    world.crash_on_both_sides_of_saves();
+    world.crash_strictly_at_saves();
     let measures = Arc::clone(world.measures());
     Volume::require_directory_syncs_by_default(move || measures.note_on_failure(LOST_NAME));
 }

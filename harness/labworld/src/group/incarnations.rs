@@ -34,6 +34,8 @@ const KILL_GRACE: Duration = Duration::from_millis(1);
 pub(super) struct Incarnations {
     changing: ServerSet,
     latest: parking_lot::Mutex<Vec<Option<Node>>>,
+    /// The servers whose latest incarnation the group has not ended. Its node may have been killed all the same.
+    unended: ServerSet,
     begun: AtomicU64,
     /// Crashed incarnations to whose server object the scenario still has a reference.
     crashed: parking_lot::Mutex<Vec<Incarnation>>,
@@ -42,8 +44,8 @@ pub(super) struct Incarnations {
 impl Incarnations {
     pub(super) fn new(servers: usize) -> Incarnations {
         let latest = parking_lot::Mutex::new(vec![None; servers]);
-        let (begun, crashed) = Default::default();
-        Incarnations { changing: ServerSet::default(), latest, begun, crashed }
+        let (changing, unended, begun, crashed) = Default::default();
+        Incarnations { changing, latest, unended, begun, crashed }
     }
 
     /// Waits until no other task is crashing or starting this server, and excludes other tasks until the returned guard
@@ -60,7 +62,14 @@ impl Incarnations {
         let latest = self.latest.lock()[server.0].replace(node.clone());
         let has_ended = latest.is_none_or(|node| !node.is_alive());
         assert!(has_ended, "{server} is started while it runs; crash it first");
+        self.unended.set(server, true);
         self.begun.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns `true` if the server's node was killed, even during startup, and no crash or restart has followed.
+    pub(super) fn has_died(&self, server: ServerId) -> bool {
+        self.unended.has(server)
+            && self.latest.lock()[server.0].as_ref().is_some_and(|node| !node.is_alive())
     }
 
     /// Drops a crashed server's object once no one else refers to it. If the scenario dropped the last reference, the
@@ -142,6 +151,7 @@ impl Group {
     /// Crashes a server if it is up. The caller must hold the server's [`Change`] guard.
     fn end(&self, server: ServerId) {
         let shared = &self.shared;
+        shared.incarnations.unended.set(server, false);
         {
             let entry = &mut shared.servers.lock()[server.0];
             entry.connected = false;

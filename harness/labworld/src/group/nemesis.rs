@@ -36,10 +36,11 @@ pub struct Nemesis {
 }
 
 impl World {
-    /// Makes [`Group::crash_at_saves`] crash servers on both sides of a save, for the rest of the run.
+    /// Makes [`Group::crash_at_saves`] crash servers on both sides of a save, for the rest of the run. A server that
+    /// crashes at a save then restarts even if it is disconnected.
     #[doc(hidden)]
-    pub fn crash_on_both_sides_of_saves(&self) {
-        self.shared.crashes_before_saves.store(true, Ordering::Relaxed);
+    pub fn crash_strictly_at_saves(&self) {
+        self.shared.is_strict_at_saves.store(true, Ordering::Relaxed);
     }
 }
 
@@ -59,8 +60,9 @@ impl Group {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
         let victims = self.start_restarter(|group, victim| {
-            if !fault::is_dead("CrashAfterReplies") {
+            if group.is_reachable(victim) && !fault::is_dead("CrashAfterReplies") {
                 group.restart_as(victim, Verb::Strike);
+                group.connect(victim);
             }
         });
         let fate = stream(&format!("test/crash after {what}"));
@@ -74,14 +76,15 @@ impl Group {
     ///
     /// In a test made with `raftlab::test::scenario`, half of the crashes come [before](Self::crash_before_saves) the
     /// save and half [after](Self::crash_after_saves) it. In other tests, such as the labs', all come after it.
+    ///
+    /// A server that was disconnected stays so. Outside such a `scenario`, it also stays down.
     pub fn crash_at_saves(&self, probability: f64) -> Nemesis {
-        if !self.world().shared.crashes_before_saves.load(Ordering::Relaxed) {
+        if !self.world().shared.is_strict_at_saves.load(Ordering::Relaxed) {
             return self.crash_after_saves(probability);
         }
         let (active, half) = (Token::default(), probability / 2.0);
         let nemesis = Nemesis { _active: active.hold() };
-        // A second restarter would skip a server that crashes in its constructor, before the first has reconnected it.
-        let victims = self.start_restarter(Group::revive);
+        let victims = self.start_restarter(Group::recover);
         self.strike_before_saves(&active, &victims, half, Some(LOST_SAVE));
         // Only the saves that survive the first draw get to the second.
         self.strike_after_saves(&active, &victims, half / (1.0 - half));
@@ -93,7 +96,7 @@ impl Group {
     pub fn crash_after_saves(&self, probability: f64) -> Nemesis {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
-        self.strike_after_saves(&active, &self.start_restarter(Group::revive), probability);
+        self.strike_after_saves(&active, &self.start_restarter(Group::recover), probability);
         nemesis
     }
 
@@ -103,7 +106,7 @@ impl Group {
     pub fn crash_before_saves(&self, probability: f64) -> Nemesis {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
-        self.strike_before_saves(&active, &self.start_restarter(Group::revive), probability, None);
+        self.strike_before_saves(&active, &self.start_restarter(Group::recover), probability, None);
         nemesis
     }
 
@@ -183,19 +186,35 @@ impl Group {
     }
 
     /// Spawns a task that restarts servers, and returns a channel on which to send it server ids. For each id, the task
-    /// calls `restart` and then reconnects the server. It skips servers that are disconnected.
+    /// calls `restart`.
     fn start_restarter(&self, restart: fn(&Group, ServerId)) -> Sender<ServerId> {
         let (victims, next_victim) = channel::unbounded::<ServerId>();
         let group = self.clone();
         task::start("nemesis", move || {
             for victim in next_victim {
-                if group.is_reachable(victim) {
-                    restart(&group, victim);
-                    group.connect(victim);
-                }
+                restart(&group, victim);
             }
         });
         victims
+    }
+
+    /// Restarts a server that has crashed at a save, and reconnects it if it was connected.
+    fn recover(&self, victim: ServerId) {
+        let mut was_connected = self.is_reachable(victim);
+        if self.world().shared.is_strict_at_saves.load(Ordering::Relaxed) {
+            // If it crashed in its constructor, the task that started it may connect it before this one gets its turn.
+            let has_restarted = self.revive_if(victim, || {
+                was_connected = self.is_reachable(victim);
+                self.shared.incarnations.has_died(victim)
+            });
+            if has_restarted && was_connected {
+                self.connect(victim);
+            }
+        } else if was_connected {
+            // The labs and old replay files depend on a disconnected server staying down.
+            self.revive(victim);
+            self.connect(victim);
+        }
     }
 
     /// The callback `then` runs right after the crash. Its argument is `false` if another fault killed the server's
