@@ -157,6 +157,7 @@ fn an_assignments_tests_are_not_exported_without_their_penalty_under_another_tit
         ("parts-reversed", "--tests=3B,3A"),
         ("modules", "--tests=raft_3A::,raft_3B"),
         ("all-parts", "--tests=raft_3,kvraft_4"),
+        ("crate", "--labs=3,4 --tests=raft"),
     ] {
         let options = format!("--out={out} {flag} --roster=roster.csv --raw --assignment=Raft");
         expect(&course.run(&options, 0), "only `grade term` exports them");

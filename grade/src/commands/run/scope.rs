@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 
 use super::Options;
-use crate::labs::{Choice, Lab, Labs};
+use crate::labs::{Choice, Labs};
 use crate::policy::course::{Assignment, Course};
 use crate::policy::{Policy, UNGRADED_PARTS};
 
@@ -85,15 +85,15 @@ impl Scope {
 
     /// Returns `true` if all tests of `part` are selected, however the flags spell that.
     fn covers(&self, part: &str) -> bool {
-        let lab = self.all.of_part(part);
-        if self.tests.is_empty() {
-            let is_named =
-                |lab: &Lab| self.choice.labs.iter().any(|name| lab.name.eq_ignore_ascii_case(name));
-            return lab.is_some_and(is_named);
-        }
-        let crates = lab.iter().flat_map(|lab| &lab.crates);
-        let mut modules = crates.map(|name| format!("{name}_{part}::")).chain([part.to_owned()]);
-        modules.any(|module| self.tests.iter().any(|filter| module.contains(filter)))
+        let Some(lab) = self.all.of_part(part) else {
+            return self.tests.contains(&part.to_owned());
+        };
+        let selects = |prefix: &String| {
+            let module = format!("{prefix}_{part}::");
+            self.tests.is_empty() || self.tests.iter().any(|filter| module.contains(filter))
+        };
+        self.tested(&self.choice).is_ok_and(|labs| labs.is_chosen(lab))
+            && lab.crates.iter().chain([&lab.folder]).any(selects)
     }
 
     /// Returns a hint for staff about applying late penalties, if the course has assignments.
