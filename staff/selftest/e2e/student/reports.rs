@@ -258,7 +258,9 @@ fn check_report_of_an_uncommitted_configuration(labs: &Folder) {
         report.has("while S0 and S1 are up and connected").lacks("during its own removal");
         report.has("#members-and-learners-6d").lacks("[committed]");
         assert_eq!(report.count("has reached only S") > 0, is_used, "{}", report.0);
-        assert_eq!(labs.read(&report.field("timeline")).contains("outside: {}"), is_used);
+        let run = timeline::run_of_file(&labs.read(&report.field("timeline"))).unwrap();
+        let mut spans = run.tracks.iter().flat_map(|track| &track.spans);
+        assert_eq!(spans.any(|span| span.label == "outside: {}"), is_used);
     }
 }
 
