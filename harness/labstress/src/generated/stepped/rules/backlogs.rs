@@ -55,7 +55,8 @@ pub(super) fn reversed_snapshots(director: &Director<'_>) -> Option<()> {
     }
     let mut snapshots = Vec::new();
     for _ in 0..director.draw(2..4) {
-        director.start(leader, director.draw(0..3));
+        // Some leaders keep a few of the entries that their snapshot covers.
+        director.start(leader, director.draw(0..10));
         director.commit(leader, &others)?;
         director.await_snapshot(link, Others::Arrive)?;
         snapshots.push(network.strand(link));
