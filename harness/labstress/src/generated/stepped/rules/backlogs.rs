@@ -27,6 +27,7 @@ pub(super) fn uneven_commands(director: &Director<'_>) -> Option<()> {
     // Small commands come first and last, and each would fit into any request.
     director.start(leader, director.draw(1..3))?;
     for size in sizes {
+        let _step = network.script.step(|| format!("call start on {leader} with {size} bytes"));
         cluster.start(leader, &cluster.command_of(size))?;
     }
     director.start(leader, 1)?;
