@@ -16,6 +16,7 @@ use labworld::names;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId, Term};
 use raftext::Applied;
 
+use crate::applied::as_own_entry;
 use crate::cluster::{Cluster, ServiceKind, WeakCluster};
 use crate::premises::SNAPSHOT_INSTALLED;
 use crate::report::Failure;
@@ -171,7 +172,14 @@ impl Service {
         self.cluster.recorder().applied(server, id, command);
         self.cluster.checker().tell_all(|history, now| {
             if let Some(term) = history.applied.true_term(id, command) {
-                id = self.with_term(id, term, APPLIED_TERM, now);
+                // All no-ops look alike, so this may be a new one in place of one that was lost. Warn only if sure.
+                let is_silent =
+                    as_own_entry(command).is_some() && !self.cluster.world().enforces(APPLIED_TERM);
+                id = if is_silent {
+                    EntryId { term, ..id }
+                } else {
+                    self.with_term(id, term, APPLIED_TERM, now)
+                };
             }
             let applied = &mut history.applied;
             match applied.command(server, incarnation, id, command, now) {

@@ -237,6 +237,12 @@ fn reports_start_from_what_was_lost() {
         "-p shardkv-lab 5A::paused_at_every_call",
     )
     .has("Shard.Freeze; at G");
+    // A sole voter loses its log, and so applies a second no-op at index 1.
+    let saves = "if self.is_only_voter() {\n            self.persist();";
+    let test = "-p raftext-lab learners_block_nothing LAB_SEED=1";
+    report("raft/src/replication.rs", saves, "if self.is_only_voter() {", test)
+        .has("a server applied another command")
+        .lacks("has the wrong term");
     check_report_of_an_uncommitted_configuration(&labs);
 }
 
