@@ -12,6 +12,7 @@ use labsupervisor::event::{Event, Failed, Job, Pending, Running, Session};
 use labsupervisor::loops::{Loops, Watch};
 use labsupervisor::outcome::{Culprit, Outcome, Status};
 use labsupervisor::process::{End, Limits, Worker};
+use labsupervisor::worker::quotable;
 use labsupervisor::{abort, arguments, terminal};
 
 use crate::dispatch::PASSED_ON;
@@ -213,7 +214,7 @@ impl Supervisor<'_> {
                 Err(end) => break end,
             }
         };
-        let printed = worker.finish();
+        let printed = quotable(&worker.finish());
         if end == End::Stopped && outcome.failed.is_none() {
             return Ok(None);
         }

@@ -190,10 +190,34 @@ pub fn patience() -> Option<Duration> {
 /// Prints the job's token to mark the boundary between two runs in the captured output, so that a report can quote only
 /// the last run's output.
 pub fn separate_output() {
-    if let Some((link, Session { is_captured: true, .. })) = session() {
-        let _ = io::stdout().flush();
-        let _ = io::stderr().write_all(link.job.order.token.as_bytes());
+    if let Some((link, _)) = session() {
+        mark_output(&link.job.order.token);
     }
+}
+
+fn mark_output(mark: &str) {
+    if session().is_some_and(|(_, session)| session.is_captured) {
+        let _ = io::stdout().flush();
+        let _ = io::stderr().write_all(mark.as_bytes());
+    }
+}
+
+const UNQUOTED_BEGINS: &str = "\0unquoted(";
+const UNQUOTED_ENDS: &str = "\0)unquoted";
+
+/// Calls a function whose output a report must not quote, because it is no part of the run. Unlike [`mute`], this keeps
+/// the output if the process dies in the function, since the output then says why.
+pub fn unquoted<T>(function: impl FnOnce() -> T) -> T {
+    mark_output(UNQUOTED_BEGINS);
+    let result = function();
+    mark_output(UNQUOTED_ENDS);
+    result
+}
+
+/// Removes the output of each [`unquoted`] function from a worker's output.
+pub fn quotable(printed: &str) -> String {
+    let pieces = printed.split(UNQUOTED_BEGINS);
+    pieces.filter_map(|piece| piece.rsplit(UNQUOTED_ENDS).next()).collect()
 }
 
 /// Discards this worker's output until the returned guard is dropped. The runner uses this while it explains a failure,

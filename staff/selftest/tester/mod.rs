@@ -17,6 +17,7 @@ mod mishaps;
 mod options;
 mod pauses;
 mod premises;
+mod printed;
 mod records;
 mod regressions;
 mod remembered;

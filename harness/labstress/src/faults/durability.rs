@@ -173,7 +173,7 @@ impl Probe {
         let disks = sim::observe(|| majority.iter().map(disk).collect::<Vec<_>>());
         let (system, servers) = (cluster.setup().system, cluster.len());
         let takeover = disks.and_then(|disks| {
-            disk::aside(seed, move || disk::take_over(system, disks, servers, PROBE))
+            on_copies(seed, move || disk::take_over(system, disks, servers, PROBE))
         });
         // A probe that reaches no agreement is inconclusive. Liveness is checked elsewhere.
         coverage.record(Situation::DiskTrialsUndecided, u64::from(takeover.is_none()));
@@ -188,4 +188,13 @@ impl fmt::Display for Probe {
         let (now, majority) = (at(sim::elapsed()), list(&self.majority));
         write!(f, "Had all servers crashed {now}, and only {majority} restarted")
     }
+}
+
+/// Runs copies of servers in a separate simulation. A report does not quote what they print, since it did not happen in
+/// the run.
+pub(super) fn on_copies<T: Send + 'static>(
+    seed: u64,
+    run: impl FnOnce() -> Option<T> + Send + 'static,
+) -> Option<T> {
+    labsupervisor::worker::unquoted(|| disk::aside(seed, run))
 }

@@ -24,6 +24,7 @@ use raftapi::{EntryId, LogIndex, Persister, ServerId, Term};
 
 use super::FaultInjector;
 use super::crashes::ONE_STEP;
+use crate::faults::durability::on_copies;
 
 /// The maximum number of earlier disk states that are kept.
 const KEPT: usize = 200;
@@ -196,7 +197,7 @@ fn campaign(cluster: &Cluster, candidate: &Saved, voter: &Saved) -> Option<Victo
     let (system, servers) = (cluster.setup().system, cluster.len());
     let disks: Vec<_> = disks.take(servers / 2 + 1).collect();
 
-    disk::aside(candidate.term.0, move || {
+    on_copies(candidate.term.0, move || {
         let network = Network::new();
         let start = |(me, disk)| disk::start(system, &network, me, servers, disk);
         let started: Vec<_> = disks.into_iter().map(start).collect::<Option<_>>()?;
