@@ -182,7 +182,9 @@ impl<'a> Group<'a> {
             let handled = self.handled(server, event.at);
             !handled.is_empty() && handled.iter().all(|arrival| ptr::eq(arrival.call, call))
         };
-        let soon = after.iter().take_while(|event| event.at < at + REACTION);
+        // After a fault, such as a clock jump, a change may be due to that fault instead.
+        let is_fault = |event: &Event| event.at > at && matches!(event.what, EventKind::Fault(_));
+        let soon = after.iter().take_while(|event| event.at < at + REACTION && !is_fault(event));
         let own = soon.filter(|event| event.server == Some(server)).take_while(is_alone);
 
         let mut states = own.clone().filter(|event| matches!(event.what, EventKind::State(_)));

@@ -167,7 +167,7 @@ fn an_operation_is_quoted_with_the_call_that_follows_its_return() {
 }
 
 #[test]
-fn a_change_is_not_put_down_to_one_of_two_messages_that_arrive_together() {
+fn a_change_is_not_put_down_to_a_message_if_a_fault_or_another_message_may_have_caused_it() {
     let late = |arrived, to| {
         let reply = Leg { arrived: Some(arrived), fate: Fate::Late, ..call(1, 1).reply.unwrap() };
         Call { to, reply: Some(reply), ..call(1, 1) }
@@ -176,6 +176,12 @@ fn a_change_is_not_put_down_to_one_of_two_messages_that_arrive_together() {
     let events = vec![Event { at: 2_000_010, ..event(2, Some(1), leads) }];
     let mut run = Run { events, calls: vec![late(2_000_001, 0)], ..failed(&[]) };
     assert!(quoted(&run).unwrap().contains("; then S1 leads"));
+
+    let jump = EventKind::Fault("put forward the clock of S1".to_owned());
+    run.events.insert(0, Event { at: 2_000_005, ..event(2, None, jump) });
+    let text = quoted(&run).unwrap();
+    assert!(!text.contains("then"), "{text}");
+    run.events.remove(0);
 
     run.calls.push(late(2_000_000, 2));
     let text = quoted(&run).unwrap();
