@@ -19,7 +19,8 @@ pub(super) fn check_match_indexes(context: &mut Context, old: &State) {
         // The entry may be in the leader's snapshot by now.
         let own = new.entry(matched).or_else(|| Some(context.past.committed.get(&matched)?.entry));
         let text = match own {
-            _ if matched > last.index => {
+            // A view may show the followers but no log.
+            _ if matched > last.index && last.index.0 > 0 => {
                 format!(
                     "{server}'s matchIndex for {id} is {matched}, but its own log ends with {last}"
                 )
