@@ -123,6 +123,12 @@ fn a_fault_that_is_gone_is_not_described() {
     let text = words(&screen(failing(this_program(), "describes_its_faults")));
     assert!(text.contains("expected while S0 is up and connected; S1 is down"), "{text}");
     assert!(text.contains("setup before shrinking, two crashes"), "{text}");
+
+    let file = text.split(' ').find_map(|word| word.strip_prefix("LAB_REPLAY=")).unwrap();
+    let mut replay = failing(this_program(), "describes_its_faults");
+    replay.env("LAB_REPLAY", file);
+    let text = words(&screen(replay));
+    assert!(text.contains("setup before shrinking, two crashes"), "{text}");
 }
 
 #[test]

@@ -124,6 +124,10 @@ impl TestCase {
 
         let (options, run) =
             smaller.as_ref().map_or((options, run), |shrunk| (&shrunk.options, &shrunk.run));
+        // The seed chooses the environment, so it also lists the faults that shrinking has removed.
+        if let Some(text) = record.environment.as_mut().filter(|_| options.is_shrunk()) {
+            text.insert_str(0, "before shrinking, ");
+        }
         if is_explicable && is_whole && run.is_worth_analysing() {
             let can_find_trigger =
                 is_recorded(options, run) && when::is_feasible(run, Settings::ANALYSIS);
@@ -155,8 +159,7 @@ impl TestCase {
 
         let Record { warnings, environment, .. } = self.record(seed, run).base;
         record.warnings = warnings;
-        // The seed chooses the environment, so it also lists the faults that shrinking has removed.
-        record.environment = environment.map(|text| format!("before shrinking, {text}"));
+        record.environment = environment;
     }
 
     /// Reruns with recording enabled, adds the findings to the record, and returns the timeline page. The page
@@ -258,7 +261,9 @@ impl TestCase {
             None => findings.iter_mut().for_each(|found| found.stop = None),
         }
         record.conclude(findings.into_iter().chain(stack.take()));
-        if let Some(steps) = scenarios.and_then(|track| scenario::steps(&track, record)) {
+        if let Some(steps) =
+            scenarios.and_then(|track| scenario::steps(&track, record, options.is_shrunk()))
+        {
             record.environment.get_or_insert_default().extend(["\n", &steps]);
         }
 

@@ -6,7 +6,7 @@ use labrecord::Record;
 use labrecord::model::{Span, Track, micros, seconds};
 
 /// Describes the scenario of the report's earlier violation, or else the last one.
-pub(super) fn steps(scenarios: &Track, record: &Record) -> Option<String> {
+pub(super) fn steps(scenarios: &Track, record: &Record, is_shrunk: bool) -> Option<String> {
     let of_violation = record.earlier.as_ref().and_then(|earlier| {
         let at = micros(Duration::from_secs_f64(earlier.virtual_seconds));
         scenarios.spans.iter().rfind(|span| span.from <= at)
@@ -17,7 +17,7 @@ pub(super) fn steps(scenarios: &Track, record: &Record) -> Option<String> {
         scenarios.markers.iter().filter(|step| (*from..to.unwrap_or(u64::MAX)).contains(&step.at));
     let steps: Vec<_> = own.map(|step| format!("  {}  {}", seconds(step.at), step.text)).collect();
     let remark = "These steps can also expose a bug in another rule (see \"Directed scenarios\" in the book)";
-    let caveat = if record.shrunk.is_some() {
+    let caveat = if is_shrunk {
         ". Shrinking may have removed some of their faults and commands"
     } else {
         ""

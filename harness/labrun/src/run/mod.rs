@@ -92,6 +92,12 @@ pub(crate) struct RunOptions {
 }
 
 impl RunOptions {
+    /// Returns `true` for a run that shrinking has produced, and for the replay of one.
+    pub(crate) fn is_shrunk(&self) -> bool {
+        let Subset { faults, commands, messages, .. } = &self.kept;
+        faults.is_some() || commands.is_some() || messages.is_some()
+    }
+
     /// Returns the options for an ordinary run with these settings.
     pub(crate) fn usual(settings: &Settings) -> RunOptions {
         RunOptions {
