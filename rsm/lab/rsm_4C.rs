@@ -150,7 +150,9 @@ fn leader_partition() {
             let (when, hint) = if has_stepped_down {
                 ("after its server has stopped leading".to_owned(), AFTER_STEPPING_DOWN)
             } else {
-                (format!("after its server has been connected again for {}", span(PATIENCE)), "")
+                let when =
+                    format!("after its server has been connected again for {}", span(PATIENCE));
+                (counters.circumstances(&when), "")
             };
             counters.expect_returns(&stranded, Duration::from_secs(1), &when, hint);
             counters.expect_agreement();
@@ -418,8 +420,8 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             // The old leader must restore the snapshot that it receives. Its waiting calls must return, even though it
             // never applies the entries at their indexes.
             counters.connect(old_leader);
-            let when = "after its server was connected again";
-            counters.expect_all_return(&stranded, PATIENCE, when);
+            let when = counters.circumstances("after its server was connected again");
+            counters.expect_all_return(&stranded, PATIENCE, &when);
             counters.expect_agreement();
 
             // A follower with a backlog of snapshots and commands must also end up with the right counter.
