@@ -5,6 +5,7 @@ use labrecord::model::{Event, EventKind, Fate, Micros, seconds};
 use labrecord::words::{STALLS, clip};
 
 use super::exchange::{Exchange, SLOW};
+use super::group::REACTION;
 use super::{Group, Protocol, Step, Subject, Weight};
 
 /// If a run has at most this many faults, the report shows them all. Otherwise it shows a selection. The limit applies
@@ -174,6 +175,8 @@ fn held_up(exchange: &Exchange<'_>) -> Option<Step> {
     if !is_slow || call.from >= group.run.servers || !group.holders.contains(&call.to) {
         return None;
     }
-    let effect = group.effect(call.to, call, replied - END)?;
-    Some(exchange.quote(Weight::History).with(&format!("just before that, {effect}")))
+    // A fault does not end this period, because the resumption of the handler is itself recorded as one.
+    let from = replied - END;
+    let change = group.change(call.to, call, from..from + REACTION)?;
+    Some(exchange.quote(Weight::History).with(&format!("just before that, {change}")))
 }

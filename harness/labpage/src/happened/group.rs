@@ -2,7 +2,7 @@
 //! servers that are involved in the failure (the *holders*).
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::ptr;
 
 use labrecord::model::{Call, Event, EventKind, Micros, Run, seconds};
@@ -11,7 +11,7 @@ use super::exchange::Exchange;
 use super::{Protocol, Step, Subject, Weight};
 
 /// The maximum delay from a message's arrival to a step that it may have caused.
-const REACTION: Micros = 1_000;
+pub(super) const REACTION: Micros = 1_000;
 
 /// The interval within which messages count as arriving together. Such messages may be handled in any order, and the
 /// server's state is observed only after it has handled them all.
@@ -170,21 +170,34 @@ impl<'a> Group<'a> {
         self.arrivals_at(server, at.saturating_sub(HELD_UP), at).filter(is_handled).collect()
     }
 
-    /// Describes the effect of `call` on `server`, right after time `at`. The description gives a change in the
+    /// Describes the effect of a message of `call` that arrived at `server` at time `at`.
+    pub(super) fn effect(&self, server: usize, call: &Call, at: Micros) -> Option<String> {
+        // After a fault, such as a clock jump, a change may be due to that fault instead.
+        let later = &self.run.events[self.run.events.partition_point(|event| event.at <= at)..];
+        let mut soon = later.iter().take_while(|event| event.at < at + REACTION);
+        let fault = soon.find(|event| matches!(event.what, EventKind::Fault(_)));
+        self.change(server, call, at..fault.map_or(at + REACTION, |fault| fault.at))
+    }
+
+    /// Describes how `server` changed during `period`, while it handled `call`. The description gives a change in the
     /// server's state if one was observed. Otherwise it gives a change in the size of the saved state.
     ///
     /// Returns `None` if the server may also have been handling another call. The recording then does not show which
     /// call caused the change.
-    pub(super) fn effect(&self, server: usize, call: &Call, at: Micros) -> Option<String> {
+    pub(super) fn change(
+        &self,
+        server: usize,
+        call: &Call,
+        period: Range<Micros>,
+    ) -> Option<String> {
         let events = &self.run.events;
-        let (before, after) = events.split_at(events.partition_point(|event| event.at < at));
+        let (before, after) =
+            events.split_at(events.partition_point(|event| event.at < period.start));
         let is_alone = |event: &&Event| {
             let handled = self.handled(server, event.at);
             !handled.is_empty() && handled.iter().all(|arrival| ptr::eq(arrival.call, call))
         };
-        // After a fault, such as a clock jump, a change may be due to that fault instead.
-        let is_fault = |event: &Event| event.at > at && matches!(event.what, EventKind::Fault(_));
-        let soon = after.iter().take_while(|event| event.at < at + REACTION && !is_fault(event));
+        let soon = after.iter().take_while(|event| event.at < period.end);
         let own = soon.filter(|event| event.server == Some(server)).take_while(is_alone);
 
         let mut states = own.clone().filter(|event| matches!(event.what, EventKind::State(_)));

@@ -189,6 +189,17 @@ fn a_change_is_not_put_down_to_a_message_if_a_fault_or_another_message_may_have_
 }
 
 #[test]
+fn a_paused_handler_is_quoted_with_its_change() {
+    let reply = call(2, 0).reply;
+    let resume = EventKind::Fault("resume a task of S1".to_owned());
+    let leads = EventKind::State(Change { role: Some(Role::Leader), ..Change::default() });
+    let events = vec![Event { at: 1_999_997, ..event(2, None, resume) }, event(2, Some(1), leads)];
+    let run = Run { events, calls: vec![Call { to: 1, reply, ..call(1, 0) }], ..failed(&[]) };
+    let text = quoted(&run).unwrap();
+    assert!(text.contains("just before that, S1 leads"), "{text}");
+}
+
+#[test]
 fn equal_calls_are_counted_and_named_by_their_group() {
     let calls = (1..=4).map(|second| call(second, 3)).collect();
     let group = Group { name: "G2".to_owned(), run: Run { calls, verdict: None, ..failed(&[]) } };
