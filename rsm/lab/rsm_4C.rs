@@ -313,7 +313,8 @@ fn strand_refuse_and_answer_calls(counters: &Counters, leader: ServerId, calls: 
     counters.disconnect_each(&[leader, candidate]);
     counters.strand(leader, calls);
     counters.sleep(Duration::from_secs(3));
-    counters.expect_all_return(&counters.submit_many(candidate, calls), PATIENCE, "on a candidate");
+    let when = counters.circumstances("on a candidate");
+    counters.expect_all_return(&counters.submit_many(candidate, calls), PATIENCE, &when);
 
     // A waiter may be kept until an entry is applied at its index, or until a timer removes it.
     counters.connect_each(&[leader, candidate]);
