@@ -17,6 +17,9 @@ use crate::generated::setting::Part;
 use crate::generated::stepped::breakpoints::{Breakpoint, Kind, Tracer};
 use crate::generated::stepped::director::{Director, Others};
 
+/// A leader may keep some entries that its snapshot covers. A follower must miss more than these to be sent the snapshot.
+const KEPT_ENTRIES: usize = 8;
+
 /// Deposes the pivot at each of its breakpoints. The likeliest ones are tried with every path.
 pub(super) fn play(director: &Director<'_>) {
     director.for_each_breakpoint(|target| {
@@ -49,13 +52,16 @@ impl Deposal<'_, '_> {
             format!("the pivot is {pivot}, its successor {successor}, the witness {witness}")
         });
 
-        let term = director.next_term(&[witness]);
+        // Some servers refuse their vote until they have stopped hearing from their leader, even without pre-vote.
+        director.expire(&[successor]);
+        let term = director.next_term(&[witness, successor]);
         director.nominate(pivot, term, &[successor])?;
         director.deliver(&[pivot], &[successor])?;
         // The earlier parts cover all paths but two: the reply to the pivot's snapshot, and the successor's snapshot.
         let has_snapshots = director.part == Part::Snapshots;
         if has_snapshots {
             director.collect_votes(pivot, &[successor])?;
+            director.start(pivot, KEPT_ENTRIES);
             director.commit(pivot, &[successor])?;
             director.await_snapshot((pivot, witness), Others::Arrive)?;
         }
@@ -71,6 +77,7 @@ impl Deposal<'_, '_> {
         director.collect_votes(successor, &[witness])?;
         if has_snapshots && path > 0 {
             paths.clear();
+            director.start(successor, KEPT_ENTRIES);
             director.commit(successor, &[witness])?;
             director.await_snapshot((successor, pivot), Others::AreLost)?;
         }
