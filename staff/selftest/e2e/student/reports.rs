@@ -239,7 +239,7 @@ fn reports_start_from_what_was_lost() {
     .has("Shard.Freeze; at G");
     // A sole voter loses its log, and so applies a second no-op at index 1.
     let saves = "if self.is_only_voter() {\n            self.persist();";
-    let test = "-p raftext-lab learners_block_nothing LAB_SEED=1";
+    let test = "-p raftext-lab learners_block_nothing";
     report("raft/src/replication.rs", saves, "if self.is_only_voter() {", test)
         .has("a server applied another command")
         .lacks("has the wrong term");
