@@ -44,7 +44,8 @@
 //!
 //! # Modules
 //!
-//! Lab code uses these modules, which provide the most useful parts of familiar APIs:
+//! Lab code uses these modules, which provide the most useful parts of familiar APIs. In a solution, the crates
+//! `parking_lot`, `crossbeam_channel` and `rand` re-export [`sync`], [`channel`] and [`rand`].
 //!
 //! - [`thread`] and [`time`] follow `std`, and add a Go-style [`time::Timer`].
 //! - [`sync`] provides locks and condition variables, and follows `parking_lot`.

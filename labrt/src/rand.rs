@@ -3,7 +3,7 @@
 //! Lab code calls [`rng`], which draws from a separate stream for each incarnation of a node. The harness draws
 //! from named streams (see [`Stream`]). Drawing from one stream never affects another.
 //!
-//! Import this module in place of the `rand` crate, and the usual calls work:
+//! In a solution, the crate `rand` has these functions. Elsewhere, import this module in its place:
 //!
 //! ```
 //! use labrt::rand::{self, RngExt};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use rand::distr::uniform::{SampleRange, SampleUniform};
 use rand::distr::{Distribution, StandardUniform};
 use rand::rngs::Xoshiro256PlusPlus;
-use rand::{Rng as _, TryRng};
+use rand::{Fill, Rng as _, TryRng};
 #[doc(no_inline)]
 pub use rand::{RngExt, SeedableRng, distr, prelude, rngs, seq};
 
@@ -163,8 +163,38 @@ pub fn random_range<T: SampleUniform, R: SampleRange<T>>(range: R) -> T {
     rng().random_range(range)
 }
 
+/// Returns `true` with the probability `p`, which must be between 0 and 1.
+#[track_caller]
+pub fn random_bool(p: f64) -> bool {
+    rng().random_bool(p)
+}
+
+/// Returns `true` with the probability `numerator / denominator`, which must be between 0 and 1.
+#[track_caller]
+pub fn random_ratio(numerator: u32, denominator: u32) -> bool {
+    rng().random_ratio(numerator, denominator)
+}
+
+/// Returns an endless iterator of random values from [`rng`].
+pub fn random_iter<T>() -> distr::Iter<StandardUniform, NodeRng, T>
+where
+    StandardUniform: Distribution<T>,
+{
+    rng().random_iter()
+}
+
+/// Fills `values` from [`rng`].
+pub fn fill<T: Fill>(values: &mut [T]) {
+    rng().fill(values);
+}
+
+/// Returns a new generator, seeded from [`rng`].
+pub fn make_rng<R: SeedableRng>() -> R {
+    R::from_rng(&mut rng())
+}
+
 /// The generator returned by [`rng`]. It implements the `rand` crate's traits.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct NodeRng {
     _private: (),
 }

@@ -20,6 +20,7 @@ mod recorder;
 #[expect(non_snake_case, reason = "it is named like a part of a lab")]
 mod sample_9R;
 mod services;
+mod simulated_crates;
 mod stored;
 mod tester;
 mod tester_kv;

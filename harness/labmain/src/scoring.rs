@@ -42,6 +42,9 @@ impl Scoring {
         let Some(host) = host(&course) else {
             return Ok(Scoring::plain(course));
         };
+        let lock = std::fs::read_to_string(course.root.join("Cargo.lock")).unwrap_or_default();
+        let solutions = course.labs.iter().flat_map(|lab| &lab.crates).map(String::as_str);
+        labscan::simulated::check_testers(&lock, &Vec::from_iter(solutions))?;
 
         let mut selected: Vec<About> =
             tests.iter().filter_map(|test| by_name(test.name())).collect();

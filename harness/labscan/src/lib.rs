@@ -46,6 +46,7 @@ pub mod rubric;
 pub mod scanner;
 #[cfg(feature = "scan")]
 pub mod scorecard;
+pub mod simulated;
 pub mod syntax;
 pub mod test_names;
 #[cfg(feature = "scan")]

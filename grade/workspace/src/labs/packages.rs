@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
 use labscan::allowed::allowed;
+use labscan::simulated::{self, SIMULATED};
 use toml_edit::{DocumentMut, Item};
 
 use super::{Labs, crates_of};
@@ -82,7 +83,7 @@ impl Packages {
     }
 }
 
-/// Returns the dependency names in the given manifest tables, including the tables' platform-specific variants.
+/// Returns the package names in the given manifest tables, including the tables' platform-specific variants.
 fn names(manifest: &DocumentMut, tables: &[&str]) -> Vec<String> {
     let platforms = manifest.get("target").and_then(Item::as_table_like);
     let mut places = vec![manifest.as_item()];
@@ -90,7 +91,10 @@ fn names(manifest: &DocumentMut, tables: &[&str]) -> Vec<String> {
     let mut names = Vec::new();
     for place in places {
         for table in tables.iter().filter_map(|table| place.get(table)?.as_table_like()) {
-            names.extend(table.iter().map(|(name, _)| name.to_owned()));
+            names.extend(table.iter().map(|(name, entry)| {
+                let is_simulated = SIMULATED.contains(&name) && entry.get("workspace").is_some();
+                if is_simulated { format!("labrt-{name}") } else { name.to_owned() }
+            }));
         }
     }
     names
@@ -104,6 +108,8 @@ impl Labs {
     pub fn check(&self, workspace: &Files) -> Result<()> {
         let packages = Packages::of(workspace)?;
         let students = crates_of(self.all());
+        let lock = workspace.get("Cargo.lock").map_or_default(|lock| String::from_utf8_lossy(lock));
+        simulated::check_testers(&lock, &students).map_err(anyhow::Error::msg)?;
         let allowances = self.allowances();
         let is_library = |name: &str| allowed(&allowances, None).contains_key(name);
         for lab in self.all() {
@@ -116,7 +122,7 @@ impl Labs {
             }
             for own in &lab.crates {
                 for name in &packages.0[own].dependencies {
-                    let is_ours = packages.folder_of(name).is_some();
+                    let is_ours = packages.folder_of(name).is_some() && !name.starts_with("labrt-");
                     ensure!(
                         !is_ours || students.contains(&&**name) || is_library(name),
                         "{own} depends on {name}, which no {MANIFEST} lists in `crates` or `allowed`"
