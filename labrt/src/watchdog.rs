@@ -311,7 +311,7 @@ impl Watchdog {
             stall = Some(Stall::Blocked);
             let after = call.map(|place| format!(", after its labrt call at {}", file_line(place)));
             format!(
-                "is blocked outside labrt{}: in a sleep, lock or channel of std, or in I/O. Use those of labrt",
+                "is blocked outside labrt{}: in a real sleep, lock or channel, or in I/O. Use simulated ones",
                 after.unwrap_or_default()
             )
         } else if !is_measured && step.wall.min(now.at - self.backed_up) >= WALL * longest {

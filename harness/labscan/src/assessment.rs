@@ -14,7 +14,7 @@ use crate::work::Work;
 pub struct Assessment {
     /// The reasons why crates could not be read, one per unreadable crate.
     pub unreadable: Vec<String>,
-    /// The dependencies that the student has added. They are not available during grading.
+    /// The dependencies that the student has added or replaced. They are not available during grading.
     pub added: Vec<Added>,
     /// The name of the first dependency in `added` that the student's code needs in order to compile, if any.
     /// Always `None` for a self-learner, who may use any crate.
@@ -39,9 +39,15 @@ impl Assessment {
     ) -> Assessment {
         let Course { root, labs, rubric } = course;
         let unreadable = crates.iter().filter_map(|name| work.why_left_out(name));
-        let added = dependencies::added(root, crates);
-        let is_needed =
-            |added: &&Added| scanner::needs(&work.files_of(&[&added.owner]), &added.name);
+        let mut added = dependencies::added(root, crates);
+        let sources = |added: &Added| work.files_of(&[&added.owner]);
+        added.retain_mut(|added| {
+            added.escapes = added.escapes && scanner::mentions(&sources(added), &added.name);
+            added.escapes || !added.counts_only_if_used
+        });
+        let is_needed = |added: &&Added| {
+            !added.replaces_simulated && scanner::needs(&sources(added), &added.name)
+        };
         let mut assessment = Assessment {
             unreadable: unreadable.map(str::to_owned).collect(),
             missing: added
@@ -67,6 +73,12 @@ impl Assessment {
             }
         }
         assessment
+    }
+
+    /// Splits `added` into the dependencies to fix first and the harmless ones. Only a self-learner has harmless ones.
+    pub fn split_added(&self, course: &Course) -> (Vec<&Added>, Vec<&Added>) {
+        let has_grader = !self.added.is_empty() && course.has_grader();
+        self.added.iter().partition(|added| added.escapes || has_grader)
     }
 
     /// Returns `true` if anything was found besides hash tables, whether or not it costs points.

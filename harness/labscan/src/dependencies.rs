@@ -1,4 +1,4 @@
-//! Finds the dependencies that a student has added. They are unavailable in grading, which uses the staff's manifests.
+//! Finds the dependencies that a student has added or replaced. Grading uses the staff's manifests instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,36 +7,54 @@ use std::{fmt, fs};
 use serde::Deserialize;
 use toml::Value;
 
+use crate::simulated::SIMULATED;
+
 /// A key in the `package.metadata` table of a handout's `Cargo.toml`. Its value lists the dependencies that grading
 /// provides to the crate. The list has the same format as the result of [`declared`].
 pub const GRADED: &str = "graded-dependencies";
 
-/// Advice on replacing popular crates. Each entry has space-separated crate names, and says what to use instead.
-const REPLACEMENTS: [(&str, &str); 8] = [
+/// Advice on replacing popular crates. Each entry has space-separated crate names, whether they escape the simulation,
+/// and what to use instead.
+const REPLACEMENTS: [(&str, bool, &str); 9] = [
     (
         "tokio futures futures-timer futures-executor futures-util async-std async-trait smol rayon",
-        "Its threads and timers are outside the simulation. Write blocking code with `labrt::{thread, time, channel}`.",
+        true,
+        "Write blocking code with `labrt::{thread, time}` and `crossbeam_channel`.",
     ),
     (
         "env_logger pretty_env_logger simple_logger simplelog tracing-subscriber",
+        false,
         "Installing a logger would panic: the tests already have one. Enable it with \
          `LAB_LOG=all`.",
     ),
-    ("parking_lot crossbeam crossbeam-channel flume", "Use `labrt::sync` and `labrt::channel`."),
-    ("bincode prost postcard serde_json bytes", "Use `labgob` with serde's derive macros."),
-    ("rand fastrand getrandom uuid", "Draw random numbers from `labrt::rand::rng()`."),
-    ("chrono jiff time", "Use `labrt::time`."),
-    ("lazy_static once_cell", "Keep state in a struct, or use a `const`."),
-    ("ahash dashmap hashbrown indexmap", "Use a `BTreeMap` or a `BTreeSet`."),
+    (
+        "parking_lot crossbeam crossbeam-channel flume",
+        true,
+        "Use the simulated `parking_lot` and `crossbeam_channel`, or `labrt::{sync, channel}`.",
+    ),
+    ("bincode prost postcard serde_json bytes", false, "Use `labgob` with serde's derive macros."),
+    ("rand fastrand getrandom uuid", true, "Draw random numbers from the simulated `rand::rng()`."),
+    ("chrono jiff time", true, "Use `labrt::time`."),
+    ("lazy_static once_cell", false, "Keep state in a struct, or use a `const`."),
+    ("ahash dashmap hashbrown", true, "Use a `BTreeMap` or a `BTreeSet`."),
+    ("indexmap", false, "Use a `BTreeMap` or a `BTreeSet`."),
 ];
 
-/// A dependency that is unavailable in grading.
+/// A dependency that differs from the staff's manifest.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Added {
     /// The name of the student's crate that declares the dependency.
     pub owner: String,
     /// The dependency's name, or `name/feature` if the student added only a feature.
     pub name: String,
+    /// The package that `name` stands for. It differs if the manifest renames it.
+    package: String,
+    /// `true` if this is the real crate, where grading has the simulated one.
+    pub(crate) replaces_simulated: bool,
+    /// `true` if grading would not miss the crate.
+    pub(crate) counts_only_if_used: bool,
+    /// `true` if the crate is known to escape the simulation. An `Assessment` clears this if the code does not use it.
+    pub escapes: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -46,6 +64,7 @@ struct Manifest {
     lib: Option<Value>,
     dependencies: BTreeMap<String, Value>,
     target: BTreeMap<String, Manifest>,
+    workspace: Option<Box<Manifest>>,
 }
 
 /// Returns a manifest's dependencies and their enabled features. A dependency has the form `name`, and a feature has
@@ -63,35 +82,58 @@ impl Manifest {
         toml::from_str(&text).unwrap_or_default()
     }
 
+    fn entries(&self) -> impl Iterator<Item = (&String, &Value)> {
+        self.target.values().chain([self]).flat_map(|table| &table.dependencies)
+    }
+
     fn declared(&self) -> BTreeSet<String> {
-        let mut names: BTreeSet<String> =
-            self.target.values().flat_map(Manifest::declared).collect();
-        for (name, settings) in &self.dependencies {
+        let mut names = BTreeSet::new();
+        for (name, entry) in self.entries() {
             names.insert(name.clone());
-            names.extend(
-                strings(settings.get("features")).map(|feature| format!("{name}/{feature}")),
-            );
+            names.extend(strings(entry.get("features")).map(|feature| format!("{name}/{feature}")));
         }
         names
     }
 }
 
-/// Returns the dependencies added to these crates since they were handed out. In the staff's workspace, the result is
-/// always empty.
+/// Returns the dependencies that were added to these crates since they were handed out, or that replace a simulated
+/// crate. The staff's workspace has no record of a handout, so there only those that escape the simulation count.
 pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
+    let shared = Manifest::read(root, "").workspace.unwrap_or_default().dependencies;
     let mut added = Vec::new();
     for owner in crates {
         let manifest = Manifest::read(root, owner);
         let recorded =
             manifest.package.as_ref().and_then(|package| package.get("metadata")?.get(GRADED));
-        if recorded.is_none() {
-            continue;
-        }
-        let graded: BTreeSet<&str> = strings(recorded).collect();
-        for name in manifest.declared() {
-            let is_of_added = name.split_once('/').is_some_and(|(name, _)| !graded.contains(name));
-            if !graded.contains(&*name) && !is_of_added {
-                added.push(Added { owner: (*owner).to_owned(), name });
+        let mut add = |name: &str, package: &str, replaces_simulated, escapes| {
+            let [owner, name, package] = [owner, name, package].map(str::to_owned);
+            let counts_only_if_used = replaces_simulated || recorded.is_none();
+            added.push(Added {
+                owner,
+                name,
+                package,
+                replaces_simulated,
+                counts_only_if_used,
+                escapes,
+            });
+        };
+        let is_graded = |name: &str| strings(recorded).any(|graded| graded == name);
+        for (name, own) in manifest.entries() {
+            let inherited = own.get("workspace").and_then(|_| shared.get(name));
+            let entry = inherited.unwrap_or(own);
+            let package = entry.get("package").and_then(Value::as_str).unwrap_or(name);
+            let escapes =
+                entry.get("path").is_none() && replacement(package).is_some_and(|row| row.0);
+            let replaces_simulated = escapes && package == name && SIMULATED.contains(&package);
+            let is_added = match recorded {
+                Some(_) => !is_graded(name),
+                None => escapes && inherited.is_none(),
+            };
+            if is_added || replaces_simulated {
+                add(name, package, replaces_simulated, escapes);
+            } else if recorded.is_some() {
+                let features = strings(own.get("features")).map(|it| format!("{name}/{it}"));
+                features.filter(|it| !is_graded(it)).for_each(|it| add(&it, &it, false, false));
             }
         }
     }
@@ -114,18 +156,18 @@ pub fn correct_advice(errors: &str) -> String {
         let (before, after) = line.split_once("`cargo add ")?;
         let start = &before[..before.rfind("help: ")?];
         let name = after.split('`').next()?;
-        let advice = replacement(name).unwrap_or("Use only the handout's dependencies.");
+        let advice = replacement(name).map_or("Use only the handout's dependencies.", |row| row.1);
         Some(format!("{start}help: the crate `{name}` is unavailable in grading. {advice}"))
     };
     let lines = errors.lines().map(|line| correct(line).unwrap_or_else(|| line.to_owned()));
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns what to use instead of a popular crate or one of its features.
-fn replacement(dependency: &str) -> Option<&'static str> {
-    let library = dependency.split('/').next()?.replace('-', "_");
+/// Returns whether a popular crate escapes the simulation, and what to use instead.
+fn replacement(package: &str) -> Option<(bool, &'static str)> {
+    let library = package.replace('-', "_");
     let has_it = |names: &str| names.replace('-', "_").split(' ').any(|name| name == library);
-    REPLACEMENTS.into_iter().find(|(names, _)| has_it(names)).map(|(_, advice)| advice)
+    REPLACEMENTS.into_iter().find(|row| has_it(row.0)).map(|(_, escapes, advice)| (escapes, advice))
 }
 
 fn strings(array: Option<&Value>) -> impl Iterator<Item = &str> {
@@ -135,21 +177,34 @@ fn strings(array: Option<&Value>) -> impl Iterator<Item = &str> {
 impl Added {
     /// Returns the note for a self-learner, who has no grader that could lack the dependency.
     pub fn note(&self) -> String {
-        let Added { owner, name } = self;
-        let advice =
-            replacement(name).unwrap_or("It must not use threads, locks, time, randomness or I/O.");
+        let Added { owner, name, package, .. } = self;
+        let general = "It must not use threads, locks, time, randomness or I/O.";
+        let advice = replacement(package).map_or(general, |row| row.1);
         format!(
             "note: {owner} depends on `{name}`, which costs no points here, but would in a course\n    {advice}\n"
         )
+    }
+
+    /// Says what is wrong with the dependency, without the advice.
+    pub(crate) fn problem(&self) -> String {
+        let Added { owner, name, .. } = self;
+        let why = if self.escapes { "escapes the simulation" } else { "is unavailable in grading" };
+        let real = if self.replaces_simulated { "the real " } else { "" };
+        format!("{owner}/Cargo.toml: {real}`{name}` {why}")
     }
 }
 
 impl fmt::Display for Added {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Added { owner, name } = self;
-        let advice = replacement(name).unwrap_or(
-            "Remove it. If only your unit tests need it, move it to `[dev-dependencies]`.",
+        let Added { name, package, .. } = self;
+        let restore = format!(
+            "Write `{name}.workspace = true`, and undo any change to that entry in the top Cargo.toml."
         );
-        write!(f, "{owner}/Cargo.toml: `{name}` is unavailable in grading\n    {advice}")
+        let advice = match replacement(package) {
+            _ if self.replaces_simulated => &restore,
+            Some((_, advice)) => advice,
+            None => "Remove it. If only your unit tests need it, move it to `[dev-dependencies]`.",
+        };
+        write!(f, "{}\n    {advice}", self.problem())
     }
 }

@@ -91,16 +91,18 @@ impl Objection {
         };
         let advice = match kind {
             Kind::Static => {
-                "Keep such state in a struct, or use a `const`. For a unique id, use `labrt::rand::random()`."
+                "Keep such state in a struct, or use a `const`. For a unique id, use `rand::random()`."
             }
             Kind::Unsafe => {
-                "Use safe Rust. To share data between tasks, put a `labrt::sync::Mutex` into an `Arc`."
+                "Use safe Rust. To share data between tasks, put a `parking_lot::Mutex` into an `Arc`."
             }
             Kind::Outside => {
                 "Declare each file in `src` with a plain `mod`, and put data in a `const`."
             }
             Kind::Linking => "Write ordinary Rust functions, and import them with `use`.",
-            Kind::Foreign => "Use labrt for threads, time, locks and randomness.",
+            Kind::Foreign => {
+                "Use `labrt::{thread, time}`, `parking_lot`, `crossbeam_channel` and `rand`."
+            }
             Kind::Unreadable => {
                 "Fix the errors from `cargo check`. If there are none, simplify this code."
             }

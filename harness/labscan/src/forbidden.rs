@@ -56,7 +56,7 @@ pub(crate) const FLAGGED: [(&str, &str); 6] = [
     ),
     (
         "std::process::id std::thread::ThreadId std::thread::available_parallelism std::thread::current",
-        "This describes the test process, not a server. Use `labrt::thread::current()`, or `labrt::rand::random()` for an id.",
+        "This describes the test process, not a server. Use `labrt::thread::current()`, or `rand::random()` for an id.",
     ),
     ("std::backtrace::", "To see where a call came from, `panic!` there, or use the debugger."),
     ("std::panic::panic_any std::panic::resume_unwind", PANICS),
@@ -94,9 +94,9 @@ pub(crate) const FORBIDDEN: [(&str, &str); 12] = [
     ),
     (
         "labrt::rand::Stream labrt::rand::seed labrt::rand::stream",
-        "Draw random numbers from `labrt::rand::rng()`.",
+        "Draw random numbers from `rand::rng()`.",
     ),
-    ("labrt::oneshot::", "Use `labrt::channel::bounded(1)`."),
+    ("labrt::oneshot::", "Use `crossbeam_channel::bounded(1)`."),
     (
         "labrpc::Network labrt::blame:: labrt::budget:: labrt::debugger:: labrt::dying:: labrt::event:: labrt::guard::
          labrt::harness_only labrt::node:: labrt::place:: labrt::print:: labrt::sim:: labrt::simulate",

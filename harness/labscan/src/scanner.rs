@@ -187,6 +187,15 @@ pub(crate) fn needs(files: &Files, library: &str) -> bool {
     is_named
 }
 
+/// Returns `true` if compiled code in these files may use the crate `library`.
+pub(crate) fn mentions(files: &Files, library: &str) -> bool {
+    let library = library.replace('-', "_");
+    facts(&read(files, Outlines::default()).0).any(|fact| {
+        matches!(&fact.code, Code::Path(path, usage)
+            if path.names[0] == library && (path.names.len() > 1 || usage.is_import()))
+    })
+}
+
 /// Lists the lines that name one of std's locks or channels, as in `raft/src/lib.rs:3 uses std::sync::Mutex`.
 pub fn blocking_uses(files: &Files) -> Vec<String> {
     const BLOCKING: [&str; 5] = ["Barrier", "Condvar", "Mutex", "RwLock", "mpsc"];

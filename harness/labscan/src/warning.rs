@@ -87,16 +87,16 @@ pub fn warning(course: &Course, host: &Lab, tests: &[About], cache: Option<Cache
 
     let used = Vec::from_iter(used);
     let Some((work, all)) = assess(course, &used, cache) else { return warning };
-    warning.text = text(&all, course);
-    if !course.has_grader() {
-        warning.notes = all.added.iter().map(Added::note).collect();
-    }
+    let (harmful, harmless) = all.split_added(course);
+    warning.text = text(&all, &harmful);
+    warning.notes = harmless.into_iter().map(Added::note).collect();
     warning.has_findings = all.has_findings();
     warning.hash_order = all.hash_order.clone();
     let mut objections = all.rejected.iter().chain(&all.flagged);
     warning.forbidden = objections
         .find(|objection| objection.is_sure() && objection.finding.kind == Kind::Foreign)
-        .map(|objection| objection.finding.to_string());
+        .map(|objection| objection.finding.to_string())
+        .or_else(|| all.added.iter().find(|added| added.escapes).map(Added::problem));
     for (crates, tests) in builds {
         let why = if crates == used {
             all.why_no_points()
@@ -152,13 +152,11 @@ fn assess(course: &Course, crates: &[&str], cache: Option<Cache>) -> Option<(Wor
 }
 
 fn text(
-    Assessment { unreadable, added, rejected, undecodable, .. }: &Assessment,
-    course: &Course,
+    Assessment { unreadable, rejected, undecodable, .. }: &Assessment,
+    added: &[&Added],
 ) -> String {
     let mut costly = unreadable.clone();
-    if course.has_grader() {
-        costly.extend(added.iter().map(ToString::to_string));
-    }
+    costly.extend(added.iter().map(ToString::to_string));
     costly.extend(rejected.iter().map(ToString::to_string));
 
     let heading = "warning: fix this first. It can make tests fail, and cost all points in the labs that use it";
@@ -304,7 +302,11 @@ mod tests {
             ("dependencies.tokio.features = ['full']", "`tokio`", "blocking code"),
             ("dependencies.futures = '0.3'", "`futures`", "blocking code"),
             ("dependencies.tracing-subscriber = '0.3'", "`tracing-subscriber`", "LAB_LOG"),
-            ("dependencies.rand.features = ['thread_rng']", "`rand/thread_rng`", "labrt::rand"),
+            (
+                "dependencies.rand = { path = 'r', features = ['thread_rng'] }",
+                "`rand/thread_rng`",
+                "Remove it",
+            ),
             ("target.'cfg(unix)'.dependencies.libc = '0.2'", "`libc`", "Remove it"),
         ] {
             let said = warning_for(tables);
@@ -312,6 +314,57 @@ mod tests {
                 said.contains(name) && said.contains(advice) && said.lines().count() == 3,
                 "{said}"
             );
+        }
+    }
+
+    #[test]
+    fn a_crate_that_escapes_the_simulation_must_be_fixed_first_if_it_is_used() {
+        let scratch = tempfile::tempdir().unwrap();
+        let root = scratch.path();
+        fs::create_dir_all(root.join("a/src")).unwrap();
+        let lab = "name = '1'\ntitle = ''\ntests = ''\nbinary = ''\nparts = ['1A']\ncrates = ['a']";
+        fs::write(root.join("a/lab.toml"), lab).unwrap();
+        let shared = "[workspace.dependencies]\nparking_lot.path = 'simulated'\nrand = '0.10'";
+        fs::write(root.join("Cargo.toml"), shared).unwrap();
+
+        let handout = "package.metadata.graded-dependencies = ['parking_lot', 'rand']";
+        for (recorded, is_learner) in [(handout, false), ("", false), (handout, true)] {
+            if is_learner {
+                fs::write(root.join(crate::course::SELF_STUDY), "").unwrap();
+            }
+            let warning_for = |entry: &str, code: &str| {
+                let manifest = format!("{recorded}\ndependencies.{entry}");
+                fs::write(root.join("a/Cargo.toml"), manifest).unwrap();
+                fs::write(root.join("a/src/lib.rs"), code).unwrap();
+                check(root, "1A", "")
+            };
+            let lock = "use parking_lot::Mutex;";
+            let draw = "#[cfg(unix)] fn f() { println!(\"{}\", fastrand::bool()) }";
+            for (entry, code, advice) in [
+                ("parking_lot = '0.12'", lock, "`parking_lot.workspace = true`"),
+                ("rand.workspace = true", "fn f() { rand::rng(); }", "the top Cargo.toml"),
+                (
+                    "locks.package = 'parking_lot'",
+                    "use locks::Mutex;",
+                    "the simulated `parking_lot`",
+                ),
+                ("fastrand = '2'", draw, "`rand::rng()`"),
+            ] {
+                let Warning { text, notes, forbidden, .. } = warning_for(entry, code);
+                assert!(
+                    text.contains("fix this first") && text.contains(advice),
+                    "{entry}: {text}"
+                );
+                assert!(forbidden.unwrap().ends_with("escapes the simulation"));
+                assert_eq!(notes, "");
+            }
+            // Grading builds this with the simulated crate.
+            assert!(warning_for("parking_lot = '0.12'", lock).forfeits.is_empty());
+            assert!(!warning_for("parking_lot.workspace = true", lock).has_findings);
+            assert!(!warning_for("parking_lot = '0.12'", "").has_findings);
+            let in_tests = warning_for("fastrand = '2'", "#[test] fn f() { fastrand::bool(); }");
+            assert_eq!(in_tests.forbidden, None);
+            assert_eq!(in_tests.text.is_empty(), is_learner || recorded.is_empty());
         }
     }
 }

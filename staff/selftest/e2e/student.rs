@@ -145,7 +145,7 @@ fn an_update_keeps_the_work_and_shows_what_changed() {
     let _upstream = clone.replace("raft/skeleton/election.rs", "RngExt as _", "RngExt");
     let output = clone.ok("make learn LABS=4");
     output.has("held raft/src").has("upstream.diff");
-    assert!(updated.read("upstream.diff").contains("+use labrt::rand::{self, RngExt};"));
+    assert!(updated.read("upstream.diff").contains("+use rand::RngExt;"));
     updated.ok("cargo tree -p labtests").has("linearize");
     clone.ok("make learn LABS=1,2,4CD,5,6");
     assert_eq!(updated.read(ELECTION), labs.read(ELECTION));

@@ -55,7 +55,7 @@ const HERE: &str = "staff/selftest/tester/threads.rs:";
 
 #[test]
 fn sleeping_in_std() {
-    let phrases = ["(S9, ", "blocked outside labrt", HERE, "a sleep, lock or channel of std"];
+    let phrases = ["(S9, ", "blocked outside labrt", HERE, "a real sleep, lock or channel"];
     expect_report("a task is stuck", &phrases, || {
         let log = Mutex::new(0);
         while *log.lock() < 1_000_000 {

@@ -48,11 +48,9 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
         problems.extend(
             found.unreadable.iter().map(|why| format!("{why}: the grader cannot read it\n")),
         );
-        if has_grader {
-            problems.extend(found.added.iter().map(|added| format!("{added}\n")));
-        } else {
-            notes.extend(found.added.iter().map(Added::note));
-        }
+        let (harmful, harmless) = found.split_added(course);
+        problems.extend(harmful.iter().map(|added| format!("{added}\n")));
+        notes.extend(harmless.into_iter().map(Added::note));
         rejected.extend(found.rejected);
         flagged.extend(found.flagged);
         hash_order.merge(found.hash_order);

@@ -53,7 +53,7 @@ impl HashOrder {
             let replacement = match *name {
                 "HashMap" => "`BTreeMap` (keys need `Ord`)",
                 "HashSet" => "`BTreeSet` (elements need `Ord`)",
-                _ => "`labrt::rand`, or with a `BTreeMap` or `BTreeSet`",
+                _ => "`rand`, or with a `BTreeMap` or `BTreeSet`",
             };
             let _ = write!(note, ": replace `{name}` with {replacement}");
         }

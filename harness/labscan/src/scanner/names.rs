@@ -267,8 +267,14 @@ impl<'a> Names<'a> {
             // the path `return::std::fs`.
             let is_own =
                 is_member && meanings.iter().any(|meaning| matches!(meaning, Meaning::Module(_)));
-            if !is_own && self.rules.has(name) {
-                meanings.insert(Meaning::Library(name.clone()));
+            // These crates only re-export a module. The simulated `rand` needs no rule: it lacks the forbidden items.
+            let library = match &**name {
+                "crossbeam_channel" => "labrt::channel",
+                "parking_lot" => "labrt::sync",
+                name => name,
+            };
+            if !is_own && self.rules.has(library) {
+                meanings.insert(Meaning::Library(library.to_owned()));
             }
             if !is_member && self.modules.contains_key(name) {
                 meanings.insert(Meaning::Module(name.clone()));

@@ -29,13 +29,13 @@ const WAITS: [Waits; 2] = [
         source: "mpsc",
         methods: "recv_deadline recv_timeout",
         advice: "The channels in std wait in real time, which stops the whole simulation. If this is one, use \
-                 `labrt::channel`.",
+                 `crossbeam_channel`.",
     },
     Waits {
         source: "Condvar",
         methods: "wait_timeout wait_timeout_ms wait_timeout_while",
         advice: "The `Condvar` in std waits in real time, which stops the whole simulation. If this is one, use \
-                 `labrt::sync::Condvar` and `wait_for`.",
+                 `parking_lot::Condvar` and `wait_for`.",
     },
 ];
 

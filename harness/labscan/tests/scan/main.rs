@@ -63,6 +63,26 @@ fn nothing(text: &str) {
 }
 
 #[test]
+fn the_simulated_crates_are_judged_like_their_modules_of_labrt() {
+    for code in [
+        "static S: LOCKS::Mutex<u8> = LOCKS::Mutex::new(0);",
+        "use LOCKS::*; static S: RwLock<u8> = RwLock::new(0);",
+        "use LOCKS::Mutex as Vec; static S: Vec<u8> = Vec::new(0);",
+        "use CHANNELS::Sender; static S: Option<Sender<u8>> = None;",
+        "use CHANNELS::{select, tick}; fn f() { select! { recv(tick(d)) -> _ => {} } }",
+        "fn f(rx: CHANNELS::Receiver<()>, s: std::sync::mpsc::Sender<()>) { rx.recv_timeout(d) }",
+    ] {
+        let with =
+            |locks, channels| found(&code.replace("LOCKS", locks).replace("CHANNELS", channels));
+        let real_names = with("parking_lot", "crossbeam_channel");
+        assert_eq!(real_names, with("labrt::sync", "labrt::channel"), "{code}");
+        assert_eq!(real_names.is_empty(), !code.contains("static"), "{code}");
+    }
+    one("use parking_lot::Mutex; static S: Mutex<u8> = Mutex::new(0);", Kind::Static, "static");
+    nothing("use rand::*; fn f(seed: fn() -> u64) -> bool { seed(); random_bool(0.5) }");
+}
+
+#[test]
 fn ordinary_code_is_allowed() {
     nothing("use std::{collections::BTreeMap, fmt::{self, Display}, sync::Arc, time::Duration};");
     nothing("use labrt::{channel::{unbounded, Sender}, rand, sync::Mutex, thread, time};");

@@ -13,7 +13,15 @@ mod habits {
     #[error("too short")]
     struct TooShort;
 
+    fn with_the_usual_names(rng: &mut impl ::rand::Rng) -> bool {
+        let (sender, receiver) = crossbeam_channel::bounded(1);
+        let shared: parking_lot::Mutex<u8> = Mutex::new(rng.random());
+        labrt::thread::spawn(move || sender.send(*shared.lock()));
+        crossbeam_channel::select! { recv(receiver) -> number => number.is_ok() }
+    }
+
     pub fn try_all() -> anyhow::Result<()> {
+        anyhow::ensure!(with_the_usual_names(&mut ::rand::rng()) && ::rand::random_bool(1.0));
         let timeouts = Mutex::new(HashMap::new());
         timeouts.lock().insert(1, rand::rng().random_range(300..600));
         anyhow::ensure!(rand::thread_rng().random_range(1..9) > 0, TooShort);
@@ -44,21 +52,41 @@ fn familiar_crates_work_and_others_get_advice() {
 
     let clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
     let _manifests = ["Cargo.lock", "raft/Cargo.toml"].map(|file| labs.append(file, ""));
-    labs.ok("cargo add --offline --package raft log anyhow thiserror parking_lot");
+    let given = labs.read("raft/Cargo.toml");
+    labs.ok("cargo add --offline --package raft log anyhow parking_lot crossbeam-channel rand");
+    assert_eq!(labs.read("raft/Cargo.toml"), given);
+    labs.ok("cargo add --offline --package raft serde_json");
     let output = labs.ok("RUST_LOG=debug cargo test 3A::initial_election");
     output.has("RUST_LOG has no effect").has("Use `labrt::time::Instant`");
 
     drop(clock);
-    let _use = labs.append("raft/src/lib.rs", "pub use parking_lot::Once;");
+    let _use = labs.append("raft/src/lib.rs", "pub use serde_json::Value;");
     let _flagged = labs.append(ELECTION, "pub fn pid() -> u32 { std::process::id() }");
     let output = labs.ok("cargo test 3A");
     output.has("Points: 15 of 15").lacks("fix this first");
     output.lacks("depends on").lacks("may be harmless");
     let _bug = on_request_vote(&labs, "assert!(args.term.0 == 0);");
     let output = labs.fails("LAB_RUNS=1 cargo test 3A::initial_election");
-    output.has("raft depends on `parking_lot`").lacks("depends on `log`").lacks("may be harmless");
+    output.has("raft depends on `serde_json`").lacks("depends on `log`").lacks("may be harmless");
     labs.ok("cargo grade scan").has("costs no points here");
     labs.ok("git ls-files .self-study").has(".self-study");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn real_locks_belong_in_testers_and_simulated_ones_in_solutions() {
+    let labs = my_labs();
+    let _lock = labs.append("Cargo.lock", "");
+    let test = "LAB_RUNS=1 cargo test --offline 3A::initial_election";
+
+    let real =
+        labs.replace("raft/Cargo.toml", "parking_lot.workspace = true", "parking_lot = '0.12'");
+    let output = labs.fails(test);
+    output.has("fix this first").has("`parking_lot.workspace = true`").lacks("costs no points");
+    drop(real);
+
+    let _tester = labs.append("tests/Cargo.toml", "parking_lot.workspace = true");
+    labs.fails(test).has("the tester `labtests`").has("`parking_lot = \"0.12\"`");
 }
 
 #[test]
