@@ -2,7 +2,7 @@ use std::fmt;
 
 use labrpc::ClientEnd;
 #[allow(unused_imports, reason = "in case you need a random number")]
-use labrt::rand::{self, RngExt as _};
+use rand::RngExt as _;
 
 use crate::message::{Op, Output};
 

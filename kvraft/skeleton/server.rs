@@ -1,11 +1,9 @@
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
+use crossbeam_channel::Receiver;
 use labrpc::{ClientEnd, Service};
-use labrt::{
-    channel::{self, Receiver},
-    sync::Mutex,
-    thread,
-};
+use labrt::thread;
+use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
 
 use crate::message::{Output, Refusal, Request};
@@ -38,7 +36,7 @@ impl KvServer {
         if !snapshot.is_empty() {
             state.restore(&snapshot);
         }
-        let (apply, applied) = channel::unbounded();
+        let (apply, applied) = crossbeam_channel::unbounded();
         let raft = Raft::new(ends, me, Arc::clone(&persister), apply);
         let shared = Arc::new(Shared { raft, persister, max_raft_state, state: Mutex::new(state) });
         let server = Arc::clone(&shared);
@@ -97,7 +95,7 @@ impl Shared {
     /// Executes an operation through Raft, and returns its result.
     ///
     /// Pass the operation to Raft's `start`, and wait until the entry with the returned id is applied (with a
-    /// `Condvar` or a channel from `labrt`). If another entry is applied at that index, or the term changes first,
+    /// `Condvar` or a channel). If another entry is applied at that index, or the term changes first,
     /// the operation may be lost: return an error, so that the clerk tries again.
     fn execute(&self, request: &Request) -> Result<Output, Refusal> {
         if !self.raft.get_state().1 {

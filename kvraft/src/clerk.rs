@@ -47,7 +47,7 @@ impl Clerk {
     pub fn new(ends: Vec<ClientEnd>) -> Clerk {
         assert!(!ends.is_empty(), "a clerk needs a server to talk to");
         // 128 random bits: if two clerks shared an id, servers could mistake their operations for retries.
-        let id = ClientId(labrt::rand::rng().random());
+        let id = ClientId(rand::rng().random());
         Clerk { ends, id, seq: 0, leader_hint: 0 }
     }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use labrt::channel::Sender;
+use crossbeam_channel::Sender;
 use raft::{ApplyMsg, LogIndex, Persister, Raft};
 
 use crate::{

@@ -11,7 +11,7 @@ use crate::message::{GetArgs, PutArgs};
 pub struct Clerk {
     servers: Vec<ClientEnd>,
     // Part 4D: remember which server answered last, to ask it first. The methods take `&self`, so
-    // use an atomic or a `labrt::sync::Mutex`.
+    // use an atomic or a `parking_lot::Mutex`.
 }
 
 impl Clerk {

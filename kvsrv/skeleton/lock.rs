@@ -2,7 +2,7 @@ use std::{fmt, sync::Arc};
 
 use kvapi::KvClerk;
 #[allow(unused_imports, reason = "in case you need a random number")]
-use labrt::rand::{self, RngExt as _};
+use rand::RngExt as _;
 
 /// One client's handle on a lock. Of all handles with the same name, at most one holds the lock.
 ///

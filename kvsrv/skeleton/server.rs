@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use kvapi::{PutError, Versioned};
 use labrpc::Service;
-use labrt::sync::Mutex;
+use parking_lot::Mutex;
 
 use crate::message::{GetArgs, PutArgs};
 

@@ -25,7 +25,7 @@ impl Lock {
     /// independent, even if they share a clerk.
     pub fn new(clerk: Arc<dyn KvClerk>, name: &str) -> Lock {
         // 64 random bits: two handles with the same id would both believe that they hold the lock.
-        let id = format!("{:016x}", labrt::rand::rng().random::<u64>());
+        let id = format!("{:016x}", rand::rng().random::<u64>());
         Lock { clerk, name: name.to_owned(), id }
     }
 

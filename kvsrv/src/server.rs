@@ -2,7 +2,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use kvapi::{PutError, Version, Versioned};
 use labrpc::Service;
-use labrt::sync::Mutex;
+use parking_lot::Mutex;
 
 use crate::message::{GetArgs, PutArgs};
 

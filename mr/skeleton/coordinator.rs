@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use labrpc::Service;
-use labrt::sync::Mutex;
+use parking_lot::Mutex;
 
 use crate::message::{AskArgs, AskReply};
 

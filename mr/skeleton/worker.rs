@@ -2,9 +2,9 @@ use std::io;
 use std::sync::Arc;
 
 use labrpc::ClientEnd;
-#[allow(unused_imports, reason = "in case you need a random number")]
-use labrt::rand::{self, RngExt as _};
 use mrapi::App;
+#[allow(unused_imports, reason = "in case you need a random number")]
+use rand::RngExt as _;
 
 use crate::message::AskArgs;
 

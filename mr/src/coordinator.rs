@@ -2,8 +2,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use labrpc::Service;
-use labrt::sync::Mutex;
 use labrt::time::{Duration, Instant};
+use parking_lot::Mutex;
 
 use crate::message::{NextTask, Order, Task};
 

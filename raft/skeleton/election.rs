@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-#[allow(unused_imports, reason = "for your random timeouts")]
-use labrt::rand::{self, RngExt as _};
 use raftapi::ServerId;
+#[allow(unused_imports, reason = "for your random timeouts")]
+use rand::RngExt as _;
 
 use crate::{
     message::{RequestVoteArgs, RequestVoteReply},

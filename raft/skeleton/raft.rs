@@ -8,13 +8,13 @@ use std::{
     },
 };
 
+use crossbeam_channel::Sender;
 use labrpc::{ClientEnd, Service};
 use labrt::{
-    channel::Sender,
-    sync::{Condvar, Mutex},
     thread,
     time::{Duration, sleep},
 };
+use parking_lot::{Condvar, Mutex};
 use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
 
 use crate::{

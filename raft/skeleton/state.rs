@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-#[allow(unused_imports, reason = "for your first random timeout")]
-use labrt::rand::{self, RngExt as _};
 use raftapi::{LogIndex, Persister, RaftView, RoleView, ServerId, Term};
+#[allow(unused_imports, reason = "for your first random timeout")]
+use rand::RngExt as _;
 
 /// The mutable state of a server. Code that has a `&mut State` holds the lock.
 ///

@@ -11,8 +11,8 @@
 
 use std::sync::Arc;
 
+use crossbeam_channel::Sender;
 use labrpc::ClientEnd;
-use labrt::channel::Sender;
 use raftapi::{LogIndex, Persister, ServerId};
 use raftext::{Applied, Change, ExtendedView, Extension, Options, Refused};
 

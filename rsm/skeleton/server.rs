@@ -1,14 +1,12 @@
 use std::{fmt, sync::Arc};
 
+use crossbeam_channel::Receiver;
 use labrpc::ClientEnd;
-#[allow(unused_imports, reason = "in case you need a random number")]
-use labrt::rand::{self, RngExt as _};
-use labrt::{
-    channel::{self, Receiver},
-    sync::Mutex,
-    thread,
-};
+use labrt::thread;
+use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
+#[allow(unused_imports, reason = "in case you need a random number")]
+use rand::RngExt as _;
 
 use crate::{StateMachine, SubmitError};
 
@@ -52,7 +50,7 @@ impl<M: StateMachine> Rsm<M> {
         machine: M,
     ) -> Rsm<M> {
         // Part 4C: Raft delivers only what follows the snapshot in `persister`, if there is one.
-        let (apply, committed) = channel::unbounded();
+        let (apply, committed) = crossbeam_channel::unbounded();
         let raft = Raft::new(peers, me, Arc::clone(&persister), apply);
         let state = Mutex::new(State { machine });
         let shared = Arc::new(Shared { raft, persister, max_raft_state, state });
@@ -65,7 +63,7 @@ impl<M: StateMachine> Rsm<M> {
     /// Appends an operation to the log, and returns its output once this server has executed it.
     ///
     /// Encode the operation with `labgob::to_bytes`, pass it to Raft's `start`, and wait until the
-    /// entry is applied (with a `Condvar` or a channel from `labrt`). A new leader may put another
+    /// entry is applied (with a `Condvar` or a channel). A new leader may put another
     /// operation at that index, or none at all: never return the output of another operation, and
     /// do not wait forever once this server has stopped leading.
     ///

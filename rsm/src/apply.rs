@@ -2,10 +2,8 @@
 
 use std::{convert::Infallible, sync::Arc};
 
-use labrt::{
-    channel::{Receiver, select},
-    sync::Mutex,
-};
+use crossbeam_channel::{Receiver, select};
+use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
 use tracing::debug;
 

@@ -2,7 +2,8 @@ use std::sync::Arc;
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrpc::{Dialer, Rpc};
-use labrt::{sync::Mutex, time::sleep};
+use labrt::time::sleep;
+use parking_lot::Mutex;
 use rsm::SubmitError;
 use shardapi::{Config, Shard};
 

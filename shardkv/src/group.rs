@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use labrpc::{Dialer, Rpc};
-use labrt::sync::Mutex;
+use parking_lot::Mutex;
 use rsm::SubmitError;
 use shardapi::{Config, GroupId};
 

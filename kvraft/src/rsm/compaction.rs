@@ -6,10 +6,8 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use labrt::{
-    channel::{self, Receiver, Sender},
-    thread,
-};
+use crossbeam_channel::{Receiver, Sender};
+use labrt::thread;
 use raft::{Persister, Raft};
 use tracing::debug;
 
@@ -33,7 +31,7 @@ pub(super) struct Compaction<M: StateMachine> {
 impl<M: StateMachine> Compaction<M> {
     /// Starts the writing task, which ends when this is dropped.
     pub(super) fn new(limit: usize, persister: Arc<Persister>, raft: Raft) -> Compaction<M> {
-        let (writer, states) = channel::unbounded();
+        let (writer, states) = crossbeam_channel::unbounded();
         let writing = Arc::new(AtomicBool::new(false));
         let task = {
             let writing = Arc::clone(&writing);

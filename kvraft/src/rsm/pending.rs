@@ -12,10 +12,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use labrt::{
-    sync::{Condvar, Mutex},
-    time::Instant,
-};
+use labrt::time::Instant;
+use parking_lot::{Condvar, Mutex};
 use raft::{EntryId, LogIndex, Term};
 
 use super::{ClientId, Outcome, SubmitError};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use labrt::channel::{Receiver, Sender, bounded, unbounded};
+use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 use raft::LogIndex;
 
 use super::{Rsm, StateMachine, replica::Replica};

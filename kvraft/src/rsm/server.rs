@@ -2,13 +2,10 @@
 
 use std::{convert::Infallible, fmt, sync::Arc, time::Duration};
 
+use crossbeam_channel::{Receiver, Sender, select};
 use labrpc::ClientEnd;
-use labrt::{
-    channel::{self, Receiver, Sender, select},
-    sync::Mutex,
-    thread,
-    time::Instant,
-};
+use labrt::{thread, time::Instant};
+use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
 use tracing::debug;
 
@@ -93,11 +90,11 @@ impl<M: StateMachine> Rsm<M> {
         let replica =
             if snapshot.is_empty() { Replica::new(machine) } else { decode_snapshot(&snapshot) };
         // Unbounded: what waits here is also in Raft's log, in memory.
-        let (apply, deliveries) = channel::unbounded();
+        let (apply, deliveries) = crossbeam_channel::unbounded();
         let raft = start_raft(apply);
         let compaction =
             max_raft_state.map(|limit| Compaction::new(limit, persister, raft.clone()));
-        let (running, stopped) = channel::bounded(0);
+        let (running, stopped) = crossbeam_channel::bounded(0);
         let retries = Retries::new(replica.sessions());
         let waiting = Waiting { pending: Pending::new(), retries, running: Some(running) };
         let shared = Arc::new(Shared { raft, isolation, waiting: Mutex::new(waiting) });

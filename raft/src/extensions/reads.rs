@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
+use crossbeam_channel::{Receiver, Sender};
 use labrpc::Rpc;
-use labrt::channel::{self, Receiver, Sender};
 use raftapi::{LogIndex, NotLeader};
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +39,7 @@ impl State {
         if !self.is_leader() {
             return Err(NotLeader { leader: self.leader() });
         }
-        let (answer, answered) = channel::bounded(1);
+        let (answer, answered) = crossbeam_channel::bounded(1);
         let round = self.extensions.round + 1;
         self.extensions.leadership.reads.push_back(Read { round, answer });
         Ok(answered)

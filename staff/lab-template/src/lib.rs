@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use labdisk::{Persister, SnapshotWrite};
 use labrpc::{Rpc, Service};
-use labrt::sync::Mutex;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 /// Asks for a number.
