@@ -36,8 +36,8 @@ fn every_random_number_follows_the_seed() {
     assert_eq!(on(1), on(1));
     assert!(on(1).iter().zip(on(2)).all(|(one, other)| *one != other));
 
-    let of_labrt = sim::run(Config::with_seed(1), labrt::rand::random::<u64>);
-    assert_eq!(of_labrt.result.unwrap(), on(1)[0]);
+    let first = |draw: fn() -> u64| sim::run(Config::with_seed(1), draw).result.unwrap();
+    assert_eq!(first(rand::random), first(labrt::rand::random));
 }
 
 #[test]

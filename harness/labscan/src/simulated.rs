@@ -37,30 +37,3 @@ pub fn check_testers(lock: &str, solutions: &[&str]) -> Result<(), String> {
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_tester_with_simulated_locks_or_channels_is_stopped() {
-        let check = |helper_uses: &str| {
-            let packages = [
-                ("a-lab", "a\", \"a-check\", \"labmain\", \"labrt-rand\", \"parking_lot"),
-                ("a-check", helper_uses),
-                ("a", "labmain\", \"labrt-parking_lot\", \"part-of-a"),
-                ("part-of-a", "labrt-crossbeam-channel"),
-            ];
-            let entry = |(name, used)| {
-                format!(
-                    "[[package]]\nname = \"{name}\"\nversion = \"1\"\ndependencies = [\"{used}\"]\n"
-                )
-            };
-            check_testers(&packages.map(entry).concat(), &["a"])
-        };
-        assert_eq!(check("crossbeam-channel"), Ok(()));
-        let said = check("labrt-parking_lot").unwrap_err();
-        assert!(said.contains("`a-check`") && said.contains("`parking_lot = \"0.12\"`"), "{said}");
-        assert!(check("labrt-crossbeam-channel").is_err());
-    }
-}

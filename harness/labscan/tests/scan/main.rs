@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod debug_helpers;
+mod dependencies;
 mod imports;
 mod limits;
 mod statics;
