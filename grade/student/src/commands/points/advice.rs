@@ -6,7 +6,7 @@ use labrecord::shell::{self, MAKE};
 use labrecord::standing::failures_in_order;
 use labrecord::{RunRecord, words};
 use labscan::course::{Course, learn_command};
-use labscan::dependencies::correct_advice;
+use labscan::dependencies::{added, correct_advice};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 use walkdir::WalkDir;
@@ -26,8 +26,12 @@ pub(super) fn next_step(standings: &[Standing], course: &Course) -> String {
             Err(errors) => {
                 let first = errors.0.split("\n\n").next().unwrap_or_default();
                 let first = if course.has_grader() { correct_advice(first) } else { first.into() };
+                // A real channel is another type than the lab's, and rustc cannot say why.
+                let added = added(&course.root, &Vec::from_iter(course.crates_used(lab)));
+                let escaping = added.iter().filter(|added| added.escapes);
+                let escaping: String = escaping.map(|added| excerpt(&added.to_string())).collect();
                 return format!(
-                    "next: Lab {} does not compile; `cargo test {}` shows all errors\n{}",
+                    "next: Lab {} does not compile; `cargo test {}` shows all errors\n{escaping}{}",
                     lab.name,
                     lab.parts[0],
                     excerpt(&first)
