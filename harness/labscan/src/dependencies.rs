@@ -126,13 +126,19 @@ pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
                 entry.get("path").is_none() && replacement(package).is_some_and(|row| row.0);
             let replaces_simulated = escapes && package == name && SIMULATED.contains(&package);
             let is_added = match recorded {
-                Some(_) => !is_graded(name),
-                None => escapes && inherited.is_none(),
+                Some(_) => {
+                    !is_graded(name) && !package.strip_prefix("labrt-").is_some_and(is_graded)
+                }
+                None => escapes,
             };
             if is_added || replaces_simulated {
                 add(name, package, replaces_simulated, escapes);
-            } else if recorded.is_some() {
-                let features = strings(own.get("features")).map(|it| format!("{name}/{it}"));
+            } else if recorded.is_some() && !package.starts_with("labrt-") {
+                let is_shared = |feature: &&str| {
+                    strings(inherited.and_then(|it| it.get("features"))).any(|it| it == *feature)
+                };
+                let features = strings(own.get("features")).filter(|it| !is_shared(it));
+                let features = features.map(|it| format!("{name}/{it}"));
                 features.filter(|it| !is_graded(it)).for_each(|it| add(&it, &it, false, false));
             }
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub const SIMULATED: [&str; 3] = ["crossbeam-channel", "parking_lot", "rand"];
 
 /// Checks that no tester in a workspace has simulated locks or channels, which would change its runs. `lock` is the
-/// workspace's `Cargo.lock`, and `solutions` are the crates that students write. The simulated `rand` is harmless.
+/// workspace's `Cargo.lock`, and `solutions` are the crates that students write.
 ///
 /// # Errors
 ///

@@ -302,11 +302,7 @@ mod tests {
             ("dependencies.tokio.features = ['full']", "`tokio`", "blocking code"),
             ("dependencies.futures = '0.3'", "`futures`", "blocking code"),
             ("dependencies.tracing-subscriber = '0.3'", "`tracing-subscriber`", "LAB_LOG"),
-            (
-                "dependencies.rand = { path = 'r', features = ['thread_rng'] }",
-                "`rand/thread_rng`",
-                "Remove it",
-            ),
+            ("dependencies.log.features = ['kv']", "`log/kv`", "Remove it"),
             ("target.'cfg(unix)'.dependencies.libc = '0.2'", "`libc`", "Remove it"),
         ] {
             let said = warning_for(tables);

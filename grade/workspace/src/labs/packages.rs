@@ -92,8 +92,10 @@ fn names(manifest: &DocumentMut, tables: &[&str]) -> Vec<String> {
     for place in places {
         for table in tables.iter().filter_map(|table| place.get(table)?.as_table_like()) {
             names.extend(table.iter().map(|(name, entry)| {
-                let is_simulated = SIMULATED.contains(&name) && entry.get("workspace").is_some();
-                if is_simulated { format!("labrt-{name}") } else { name.to_owned() }
+                let library = name.replace("_channel", "-channel");
+                let is_simulated =
+                    SIMULATED.contains(&&*library) && entry.get("workspace").is_some();
+                if is_simulated { format!("labrt-{library}") } else { name.to_owned() }
             }));
         }
     }

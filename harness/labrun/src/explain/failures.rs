@@ -256,7 +256,7 @@ pub(crate) const NONDETERMINISTIC: &str = "one seed gave two different runs";
 
 pub(crate) fn nondeterministic(message: &str) -> Failure {
     Failure::new(Verdict::Nondeterministic, NONDETERMINISTIC)
-        .expected("servers use labrt for all time, randomness and concurrency")
+        .expected("servers use only simulated time, randomness and concurrency")
         .observed(message)
         .hint(
             "for statics that keep state from an earlier run, std's clock and threads (labrt has \

@@ -86,3 +86,23 @@ fn a_crate_that_escapes_the_simulation_must_be_fixed_first_if_it_is_used() {
         assert_eq!(in_tests.text.is_empty(), is_learner || recorded.is_empty());
     }
 }
+
+#[test]
+fn what_grading_has_under_another_spelling_is_not_reported() {
+    let scratch = tempfile::tempdir().unwrap();
+    let root = scratch.path();
+    fs::create_dir(root.join("a")).unwrap();
+    let shared = "[workspace.dependencies]
+        crossbeam_channel = { package = 'labrt-crossbeam-channel', path = 'c' }
+        rand = { package = 'labrt-rand', path = 'r' }
+        serde.features = ['rc']";
+    fs::write(root.join("Cargo.toml"), shared).unwrap();
+    let own = "package.metadata.graded-dependencies = ['crossbeam-channel', 'rand', 'serde']
+        [dependencies]
+        crossbeam_channel.workspace = true
+        rand = { workspace = true, features = ['thread_rng'] }
+        serde = { workspace = true, features = ['rc', 'unstable'] }";
+    fs::write(root.join("a/Cargo.toml"), own).unwrap();
+    let added = labscan::dependencies::added(root, &["a"]);
+    assert_eq!(Vec::from_iter(added.iter().map(|added| &added.name)), ["serde/unstable"]);
+}
