@@ -14,7 +14,7 @@ use crate::work::Work;
 pub struct Assessment {
     /// The reasons why crates could not be read, one per unreadable crate.
     pub unreadable: Vec<String>,
-    /// The dependencies that the student has added or replaced. They are not available during grading.
+    /// The dependencies that the student has added or replaced. Grading does not use them.
     pub added: Vec<Added>,
     /// The name of the first dependency in `added` that the student's code needs in order to compile, if any.
     /// Always `None` for a self-learner, who may use any crate.
@@ -43,11 +43,10 @@ impl Assessment {
         let sources = |added: &Added| work.files_of(&[&added.owner]);
         added.retain_mut(|added| {
             added.escapes = added.escapes && scanner::mentions(&sources(added), &added.name);
-            added.escapes || !added.counts_only_if_used
+            added.escapes || !added.is_provided
         });
-        let is_needed = |added: &&Added| {
-            !added.replaces_simulated && scanner::needs(&sources(added), &added.name)
-        };
+        let is_needed =
+            |added: &&Added| !added.is_provided && scanner::needs(&sources(added), &added.name);
         let mut assessment = Assessment {
             unreadable: unreadable.map(str::to_owned).collect(),
             missing: added

@@ -13,31 +13,28 @@ use crate::simulated::SIMULATED;
 /// provides to the crate. The list has the same format as the result of [`declared`].
 pub const GRADED: &str = "graded-dependencies";
 
-/// Advice on replacing popular crates. Each entry has space-separated crate names, whether they escape the simulation,
-/// and what to use instead.
-const REPLACEMENTS: [(&str, bool, &str); 9] = [
+/// Popular crates that escape the simulation. Each entry has space-separated crate names, and says what to use instead.
+const ESCAPING: [(&str, &str); 5] = [
     (
         "tokio futures futures-timer futures-executor futures-util async-std async-trait smol rayon",
-        true,
         "Write blocking code with `labrt::{thread, time}` and `crossbeam_channel`.",
     ),
+    ("parking_lot crossbeam crossbeam-channel flume", "Use simulated locks and channels."),
+    ("rand fastrand getrandom uuid", "Draw random numbers from the simulated `rand::rng()`."),
+    ("chrono jiff time", "Use `labrt::time`."),
+    ("ahash dashmap hashbrown", "Use a `BTreeMap` or a `BTreeSet`."),
+];
+
+/// Other popular crates, in the same format.
+const UNNEEDED: [(&str, &str); 4] = [
     (
         "env_logger pretty_env_logger simple_logger simplelog tracing-subscriber",
-        false,
         "Installing a logger would panic: the tests already have one. Enable it with \
          `LAB_LOG=all`.",
     ),
-    (
-        "parking_lot crossbeam crossbeam-channel flume",
-        true,
-        "Use the simulated `parking_lot` and `crossbeam_channel`, or `labrt::{sync, channel}`.",
-    ),
-    ("bincode prost postcard serde_json bytes", false, "Use `labgob` with serde's derive macros."),
-    ("rand fastrand getrandom uuid", true, "Draw random numbers from the simulated `rand::rng()`."),
-    ("chrono jiff time", true, "Use `labrt::time`."),
-    ("lazy_static once_cell", false, "Keep state in a struct, or use a `const`."),
-    ("ahash dashmap hashbrown", true, "Use a `BTreeMap` or a `BTreeSet`."),
-    ("indexmap", false, "Use a `BTreeMap` or a `BTreeSet`."),
+    ("bincode prost postcard serde_json bytes", "Use `labgob` with serde's derive macros."),
+    ("lazy_static once_cell", "Keep state in a struct, or use a `const`."),
+    ("indexmap", "Use a `BTreeMap` or a `BTreeSet`."),
 ];
 
 /// A dependency that differs from the staff's manifest.
@@ -49,10 +46,8 @@ pub struct Added {
     pub name: String,
     /// The package that `name` stands for. It differs if the manifest renames it.
     package: String,
-    /// `true` if this is the real crate, where grading has the simulated one.
-    pub(crate) replaces_simulated: bool,
-    /// `true` if grading would not miss the crate.
-    pub(crate) counts_only_if_used: bool,
+    /// `true` if grading has a crate of this name, so that the code builds there.
+    pub(crate) is_provided: bool,
     /// `true` if the crate is known to escape the simulation. An `Assessment` clears this if the code does not use it.
     pub escapes: bool,
 }
@@ -105,41 +100,32 @@ pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
         let manifest = Manifest::read(root, owner);
         let recorded =
             manifest.package.as_ref().and_then(|package| package.get("metadata")?.get(GRADED));
-        let mut add = |name: &str, package: &str, replaces_simulated, escapes| {
+        let is_graded = |name: &str| recorded.is_none() || strings(recorded).any(|it| it == name);
+        let mut add = |name: &str, package: &str, escapes| {
+            let is_provided = is_graded(name);
             let [owner, name, package] = [owner, name, package].map(str::to_owned);
-            let counts_only_if_used = replaces_simulated || recorded.is_none();
-            added.push(Added {
-                owner,
-                name,
-                package,
-                replaces_simulated,
-                counts_only_if_used,
-                escapes,
-            });
+            added.push(Added { owner, name, package, is_provided, escapes });
         };
-        let is_graded = |name: &str| strings(recorded).any(|graded| graded == name);
         for (name, own) in manifest.entries() {
             let inherited = own.get("workspace").and_then(|_| shared.get(name));
             let entry = inherited.unwrap_or(own);
             let package = entry.get("package").and_then(Value::as_str).unwrap_or(name);
-            let escapes =
-                entry.get("path").is_none() && replacement(package).is_some_and(|row| row.0);
-            let replaces_simulated = escapes && package == name && SIMULATED.contains(&package);
-            let is_added = match recorded {
-                Some(_) => {
-                    !is_graded(name) && !package.strip_prefix("labrt-").is_some_and(is_graded)
+            if package.strip_prefix("labrt-").is_some_and(is_graded) {
+                continue;
+            }
+            let escapes = entry.get("path").is_none() && find(&ESCAPING, package).is_some();
+            // A course may choose to hand out a crate that could escape.
+            let is_chosen = recorded.is_some() && !SIMULATED.contains(&package);
+            if !is_graded(name) || escapes && !is_chosen {
+                add(name, package, escapes);
+                continue;
+            }
+            for feature in strings(own.get("features")) {
+                let mut common = strings(inherited.and_then(|entry| entry.get("features")));
+                let name = format!("{name}/{feature}");
+                if !is_graded(&name) && common.all(|other| other != feature) {
+                    add(&name, &name, false);
                 }
-                None => escapes,
-            };
-            if is_added || replaces_simulated {
-                add(name, package, replaces_simulated, escapes);
-            } else if recorded.is_some() && !package.starts_with("labrt-") {
-                let is_shared = |feature: &&str| {
-                    strings(inherited.and_then(|it| it.get("features"))).any(|it| it == *feature)
-                };
-                let features = strings(own.get("features")).filter(|it| !is_shared(it));
-                let features = features.map(|it| format!("{name}/{it}"));
-                features.filter(|it| !is_graded(it)).for_each(|it| add(&it, &it, false, false));
             }
         }
     }
@@ -162,18 +148,22 @@ pub fn correct_advice(errors: &str) -> String {
         let (before, after) = line.split_once("`cargo add ")?;
         let start = &before[..before.rfind("help: ")?];
         let name = after.split('`').next()?;
-        let advice = replacement(name).map_or("Use only the handout's dependencies.", |row| row.1);
+        let advice = replacement(name).unwrap_or("Use only the handout's dependencies.");
         Some(format!("{start}help: the crate `{name}` is unavailable in grading. {advice}"))
     };
     let lines = errors.lines().map(|line| correct(line).unwrap_or_else(|| line.to_owned()));
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns whether a popular crate escapes the simulation, and what to use instead.
-fn replacement(package: &str) -> Option<(bool, &'static str)> {
+/// Returns what to use instead of a popular crate.
+fn replacement(package: &str) -> Option<&'static str> {
+    find(&ESCAPING, package).or_else(|| find(&UNNEEDED, package))
+}
+
+fn find(table: &[(&str, &'static str)], package: &str) -> Option<&'static str> {
     let library = package.replace('-', "_");
     let has_it = |names: &str| names.replace('-', "_").split(' ').any(|name| name == library);
-    REPLACEMENTS.into_iter().find(|row| has_it(row.0)).map(|(_, escapes, advice)| (escapes, advice))
+    table.iter().find(|(names, _)| has_it(names)).map(|(_, advice)| *advice)
 }
 
 fn strings(array: Option<&Value>) -> impl Iterator<Item = &str> {
@@ -185,7 +175,7 @@ impl Added {
     pub fn note(&self) -> String {
         let Added { owner, name, package, .. } = self;
         let general = "It must not use threads, locks, time, randomness or I/O.";
-        let advice = replacement(package).map_or(general, |row| row.1);
+        let advice = replacement(package).unwrap_or(general);
         format!(
             "note: {owner} depends on `{name}`, which costs no points here, but would in a course\n    {advice}\n"
         )
@@ -193,10 +183,8 @@ impl Added {
 
     /// Says what is wrong with the dependency, without the advice.
     pub(crate) fn problem(&self) -> String {
-        let Added { owner, name, .. } = self;
         let why = if self.escapes { "escapes the simulation" } else { "is unavailable in grading" };
-        let real = if self.replaces_simulated { "the real " } else { "" };
-        format!("{owner}/Cargo.toml: {real}`{name}` {why}")
+        format!("{}/Cargo.toml: `{}` {why}", self.owner, self.name)
     }
 }
 
@@ -204,11 +192,11 @@ impl fmt::Display for Added {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Added { name, package, .. } = self;
         let restore = format!(
-            "Write `{name}.workspace = true`, and undo any change to that entry in the top Cargo.toml."
+            "This is the real crate. Write `{name}.workspace = true`, and undo any change to it in the top Cargo.toml."
         );
         let advice = match replacement(package) {
-            _ if self.replaces_simulated => &restore,
-            Some((_, advice)) => advice,
+            _ if self.is_provided && SIMULATED.contains(&&**name) => &restore,
+            Some(advice) => advice,
             None => "Remove it. If only your unit tests need it, move it to `[dev-dependencies]`.",
         };
         write!(f, "{}\n    {advice}", self.problem())

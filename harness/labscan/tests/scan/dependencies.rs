@@ -69,7 +69,7 @@ fn a_crate_that_escapes_the_simulation_must_be_fixed_first_if_it_is_used() {
         for (entry, code, advice) in [
             ("parking_lot = '0.12'", lock, "`parking_lot.workspace = true`"),
             ("rand.workspace = true", "fn f() { rand::rng(); }", "the top Cargo.toml"),
-            ("locks.package = 'parking_lot'", "use locks::Mutex;", "the simulated `parking_lot`"),
+            ("locks.package = 'parking_lot'", "use locks::Mutex;", "simulated locks"),
             ("fastrand = '2'", draw, "`rand::rng()`"),
         ] {
             let Warning { text, notes, forbidden, .. } = warning_for(entry, code);
@@ -77,13 +77,16 @@ fn a_crate_that_escapes_the_simulation_must_be_fixed_first_if_it_is_used() {
             assert!(forbidden.unwrap().ends_with("escapes the simulation"));
             assert_eq!(notes, "");
         }
+        let is_graded_elsewhere = !is_learner && !recorded.is_empty();
+        let forfeits = warning_for("fastrand = '2'", "use fastrand::Rng;").forfeits;
+        assert_eq!(forfeits.len(), usize::from(is_graded_elsewhere));
         // Grading builds this with the simulated crate.
         assert!(warning_for("parking_lot = '0.12'", lock).forfeits.is_empty());
         assert!(!warning_for("parking_lot.workspace = true", lock).has_findings);
         assert!(!warning_for("parking_lot = '0.12'", "").has_findings);
         let in_tests = warning_for("fastrand = '2'", "#[test] fn f() { fastrand::bool(); }");
         assert_eq!(in_tests.forbidden, None);
-        assert_eq!(in_tests.text.is_empty(), is_learner || recorded.is_empty());
+        assert_eq!(in_tests.text.is_empty(), !is_graded_elsewhere);
     }
 }
 
