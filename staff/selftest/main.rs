@@ -8,6 +8,8 @@
 extern crate labmain;
 use labmain::main;
 
+#[path = "solution/src/appliers.rs"]
+mod appliers;
 #[path = "solution/src/cheats.rs"]
 mod cheats;
 mod child;

@@ -4,6 +4,7 @@ mod blame;
 mod budgets;
 mod causes;
 mod chance;
+mod deadlocks;
 mod drivers;
 mod failing;
 mod fields;

@@ -90,22 +90,25 @@ fn frequent_calls(subject: &Subject<'_>) -> Option<Step> {
 pub(super) fn blocked(run: &Run) -> Option<Finding> {
     const HINT: &str =
         "which task should end each of the waits below, and whether that task is waiting too";
-    let subject = Subject::of(run, &()).filter(Subject::is_gradual)?;
-    // A lock that still blocks a task is the root, and the report already names it.
-    if subject.verdict.title == labrecord::LOCKED_WAIT || super::blocking_lock(run).is_some() {
-        return None;
-    }
+    let is_deadlock = run.verdict.as_ref()?.kind == Verdict::Deadlock;
+    let subject = Subject::of(run, &()).filter(|subject| is_deadlock || subject.is_gradual())?;
+    // If the report already names the root, it lacks only the wait of a service, whose event has a task.
+    let is_known = is_deadlock
+        || subject.verdict.title == labrecord::LOCKED_WAIT
+        || super::blocking_lock(run).is_some();
+    let (hint, most) = if is_known { ("", 1) } else { (HINT, PLACES + 1) };
     let mut waits = Vec::new();
     for group in &subject.groups {
-        for (event, text) in group.logged(BLOCKED) {
+        for (event, text) in group.logged(BLOCKED).filter(|(it, _)| !is_known || it.task.is_some())
+        {
             waits.push((event.at, group.peer(event.server?), text));
         }
     }
     waits.sort_by_key(|(at, ..)| *at);
     let (at, node, _) = waits.first()?.clone();
     waits.sort_by_key(|(_, other, _)| *other != node);
-    let lines = waits.iter().take(PLACES + 1).map(|(_, node, text)| format!("on {node}, {text}"));
-    Some(Finding::shown(Source::Lock, HINT, lines.collect::<Vec<_>>().join("\n")).on(node, at))
+    let lines = waits.iter().take(most).map(|(_, node, text)| format!("on {node}, {text}"));
+    Some(Finding::shown(Source::Lock, hint, lines.collect::<Vec<_>>().join("\n")).on(node, at))
 }
 
 /// Returns one line for each background task that has exited.

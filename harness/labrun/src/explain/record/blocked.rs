@@ -15,6 +15,11 @@ use super::{is_under_test, label};
 /// A wait this long is enough to miss a heartbeat.
 const LONG: Micros = 100_000;
 
+/// The tester's task that receives from `apply`, and calls `snapshot`.
+const SERVICE: &str = "tester: service";
+
+const IN_SNAPSHOT: &str = "the service cannot receive from `apply`, because its call of snapshot()";
+
 /// What a task waits for when it merely has no work.
 const IDLE: [&str; 5] = [
     "a message",
@@ -25,7 +30,8 @@ const IDLE: [&str; 5] = [
 ];
 
 /// Adds an event for each line at which a blocked server's tasks wait. A server is blocked if a call from a peer or
-/// from the test is stuck in it, and one of its own tasks is stuck too, other than for lack of work.
+/// from the test is stuck in it, and one of its own tasks is stuck too, other than for lack of work. It is
+/// also blocked if its service is stuck in `snapshot`, and only that event names its task.
 pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Run) {
     for server in 0..run.servers {
         let is_here = |task: &LiveTask| {
@@ -41,6 +47,15 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
         // A client's request may rightly wait for a long time.
         let is_urgent =
             |method| run.calls.iter().any(|call| call.method == method && call.from < run.servers);
+        // After it has received a command, the service may also call `start` or `get_state`.
+        let mut steps = run.events.iter().rev().filter(|event| event.server == Some(server));
+        let may_be_in_snapshot = steps.find_map(|event| match event.what {
+            EventKind::Applied { .. } => Some(false),
+            EventKind::Snapshot { .. } => Some(true),
+            _ => None,
+        }) != Some(false);
+        let is_in_snapshot =
+            |task: &LiveTask| may_be_in_snapshot && task.info.name.as_deref() == Some(SERVICE);
 
         // The first task at each line, with the start of its wait and the number of tasks there.
         let mut lines: Vec<(Micros, &LiveTask, usize)> = Vec::new();
@@ -50,18 +65,22 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
             let is_idle = is_own(task) && task.waits_for.is_some_and(|what| IDLE.contains(&what));
             let counts = is_here(task) && since + LONG <= run.end && !is_idle;
             if counts && task.at.is_some_and(|at| is_under_test(solution, at)) {
-                let is_alike = |other: &LiveTask| {
-                    (other.at, is_own(other), method(other).is_some())
-                        == (task.at, is_own(task), method(task).is_some())
+                let kind = |task: &LiveTask| {
+                    (task.at, is_own(task), is_in_snapshot(task), method(task).is_some())
                 };
-                match lines.iter_mut().find(|(_, other, _)| is_alike(other)) {
+                match lines.iter_mut().find(|(_, other, _)| kind(other) == kind(task)) {
                     Some((.., count)) => *count += 1,
                     None => lines.push((since, task, 1)),
                 }
             }
         }
         lines.retain(|(_, task, _)| method(task).is_none_or(is_urgent));
-        if lines.iter().all(|line| is_own(line.1)) || !lines.iter().any(|line| is_own(line.1)) {
+        if lines.iter().any(|line| is_in_snapshot(line.1)) {
+            // Other calls have merely piled up behind these.
+            lines.retain(|line| is_own(line.1) || is_in_snapshot(line.1));
+        } else if lines.iter().all(|line| is_own(line.1))
+            || !lines.iter().any(|line| is_own(line.1))
+        {
             continue;
         }
 
@@ -71,13 +90,15 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
                 None if is_own(task) => {
                     format!("the task spawned at {}", file_line(task.info.spawned_at))
                 }
+                None if is_in_snapshot(task) => IN_SNAPSHOT.to_owned(),
                 None => "a call from the test".to_owned(),
             };
             let (what, at) = (task.waits_for?.trim_end_matches(','), file_line(task.at?));
             let more = if count > 1 { &format!(" (with {} more)", count - 1) } else { "" };
             let text = format!("{who} waits for {what} at {at}, since {}{more}", seconds(since));
             let what = EventKind::Log { topic: BLOCKED.to_owned(), text };
-            Some(Event { at: since, server: Some(server), task: None, what })
+            let task = is_in_snapshot(task).then(|| SERVICE.to_owned());
+            Some(Event { at: since, server: Some(server), task, what })
         };
         for event in lines.into_iter().filter_map(describe).collect::<Vec<_>>() {
             run.events.insert(run.events.partition_point(|other| other.at <= event.at), event);
