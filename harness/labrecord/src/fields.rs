@@ -13,6 +13,10 @@ use crate::words::clip;
 /// The names of a service's fields begin with this.
 pub const SERVICE: &str = "service";
 
+/// The `fields` line for a Raft that shows no state at all. It is in a table because handouts move the book's pages,
+/// and rewrite the paths in those tables.
+pub const NO_STATE: &str = include_str!("advice/no_state.tsv");
+
 const MOST_LINES: usize = 8;
 
 /// More fields than this never fit.
@@ -102,6 +106,11 @@ pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
         }
     }
     Some(text(&heading, &shown, held.len()))
+}
+
+/// Returns `true` if the fields include some state, and not just settings and handles.
+pub fn has_state(fields: &[Field]) -> bool {
+    constants(fields).iter().any(|(name, value)| value.is_none() && !is_hidden(name))
 }
 
 impl<'a> Held<'a> {

@@ -6,21 +6,27 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, fmt, fs, hint};
 
-use labrpc::Service;
+use labrpc::{Conditions, Service};
 use labrt::sync::Mutex;
 use labrt::time::Instant;
-use labrunner::Lab;
+use labrun::Test;
+use labrunner::{Lab, RAFT, start_cluster};
 use labsystem::SYSTEM;
+use labtester::cluster::{Boot, ServiceKind, Setup};
 use labtester::system::{RaftServer, System};
 use labtester::{Cluster, Failure};
+use labworld::World;
 use raftapi::{EntryId, LogIndex, NotLeader, RaftView, Term};
 use testkit::printed;
 
 use super::ms;
-use crate::child::{fails, root};
+use crate::child::{again, fails, root};
 
 /// Selects what the `Debug` of [`Printer`] does.
 const DEBUG: &str = "SELFTEST_DEBUG";
+
+/// If set, `view` and `get_state` wait for another task, as if they asked an event loop.
+const ASKS: &str = "SELFTEST_ASKS";
 
 /// The reference, with some fields of its own.
 struct Printer {
@@ -46,6 +52,7 @@ impl fmt::Debug for Printer {
         match &*env::var(DEBUG).unwrap_or_default() {
             "large" => with_ballast(100_000),
             "huge" => with_ballast(10 << 20),
+            "handle" => f.write_str("Raft { me: 1, inbox: Sender { .. } }"),
             "locks" => self.own.lock().fmt(f),
             "pretty" => write!(f, "{:#?}", self.own),
             "panics" => panic!("in Debug"),
@@ -70,15 +77,19 @@ impl fmt::Debug for Printer {
     }
 }
 
+fn ask_the_loop() {
+    if env::var_os(ASKS).is_some() {
+        labrt::thread::spawn(|| ()).join().unwrap();
+    }
+}
+
 impl RaftServer for Printer {
     fn service(&self) -> Service {
         self.raft.service()
     }
 
     fn get_state(&self) -> (Term, bool) {
-        if env::var(DEBUG).is_ok_and(|debug| debug == "event loop") {
-            labrt::time::sleep(ms(1));
-        }
+        ask_the_loop();
         self.raft.get_state()
     }
 
@@ -95,6 +106,7 @@ impl RaftServer for Printer {
     }
 
     fn view(&self) -> Option<RaftView> {
+        ask_the_loop();
         self.raft.view()
     }
 
@@ -162,8 +174,44 @@ fn a_field_is_dated_and_an_instant_is_in_the_time_of_the_timeline() {
 
 #[test]
 fn a_term_that_cannot_be_read_is_left_out() {
-    let report = printed(fails(LAB, &[(DEBUG, "event loop")], |cluster| blame_the_leader(cluster)));
+    let report = printed(fails(LAB, &[(ASKS, "yes")], |cluster| blame_the_leader(cluster)));
     assert!(section(&report, "fields")[1].contains(" s  commands=1"), "{report}");
+}
+
+#[test]
+fn only_a_raft_with_neither_a_view_nor_fields_is_sent_to_the_book() {
+    const PAGE: &str = "raft/book/en/3a.md#keeping-an-event-loops-state-visible";
+    let asks = (ASKS, "yes");
+    for (variables, is_sent) in [
+        (&[asks, (DEBUG, "handle")][..], true),
+        (&[asks, (DEBUG, "missing")], true),
+        (&[asks, (DEBUG, "sleeps")], true),
+        (&[asks, (DEBUG, "derived")], false),
+        (&[(DEBUG, "missing")], false),
+        (&[(DEBUG, "missing"), ("LAB_VIEW", "no")], false),
+    ] {
+        let report = printed(fails(LAB, variables, |cluster| blame_the_leader(cluster)));
+        let line = format!("none, and no usable view. To get both, see {PAGE}");
+        assert_eq!(section(&report, "fields") == [line], is_sent, "{variables:?}: {report}");
+        assert_eq!(report.matches("3a.md").count(), usize::from(is_sent), "{report}");
+    }
+}
+
+fn without_state<S: FnOnce()>(run: S) -> std::process::Output {
+    again::<S>(&[(ASKS, "yes"), (DEBUG, "missing")], run)
+}
+
+#[test]
+fn a_services_report_does_not_cite_the_page_of_3a() {
+    let scenario = |world: &World| {
+        let (conditions, service) =
+            (Conditions::reliable(), ServiceKind::Tester { snapshots: false });
+        let setup = Setup { system: PRINTERS, servers: 3, conditions, service };
+        blame_the_leader(&start_cluster(world, "", &setup, Boot::of(&setup)));
+    };
+    let test = Test::new("self", "a service").solution(&["raft", "kvraft"]).kit(&RAFT);
+    let report = printed(without_state(|| test.run(scenario)));
+    assert!(report.contains("  timeline ") && !report.contains("3a.md"), "{report}");
 }
 
 #[test]

@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::Micros;
 
+/// The note in a recording's `gaps` that says that the servers have no usable view.
+pub const NO_VIEW: &str = "Raft::view returns None or cannot be right, so roles and terms are inferred from messages, and logs are unknown.";
+
 /// A server's role in a term (Raft Figure 4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

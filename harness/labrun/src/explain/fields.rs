@@ -34,6 +34,8 @@ pub(crate) struct Sampling {
     time_limit: Duration,
     blamed: Option<Stop>,
     page: Attachment,
+    /// Whether the solution is a Raft without a usable view.
+    lacks_view: bool,
 }
 
 impl Sampling {
@@ -43,6 +45,7 @@ impl Sampling {
         options: &RunOptions,
         run: &Run,
         blamed: Option<Stop>,
+        lacks_view: bool,
         page: &Attachment,
     ) -> Sampling {
         Sampling {
@@ -53,27 +56,30 @@ impl Sampling {
             time_limit: TIME_LIMIT + 4 * run.wall,
             blamed,
             page: page.clone(),
+            lacks_view,
         }
     }
 
-    /// Replays the run. If the servers have fields, adds them to the timeline, and sends the failure again with them.
+    /// Replays the run. If the servers have fields, adds them to the timeline. Sends the failure again, with them or
+    /// with the way to get them.
     pub(crate) fn complete(mut self, mut failed: Failed, link: &Link) {
         link.send(&Event::Failed(Box::new(Failed {
             pending: Some(Pending::Fields),
             ..failed.clone()
         })));
         let _muted = worker::mute();
-        let Some(fields) =
-            self.replay().map(|sampler| sampler.finish()).filter(|all| !all.is_empty())
-        else {
-            return;
-        };
-        if let Some(text) = labpage::with_fields(&self.page.text, &fields) {
+        let Some(fields) = self.replay().map(|sampler| sampler.finish()) else { return };
+        if !fields.is_empty()
+            && let Some(text) = labpage::with_fields(&self.page.text, &fields)
+        {
             self.page.text = text;
             artefacts::write(&self.case.name, self.seed, [&self.page].into_iter());
         }
-        failed.record.details.fields =
-            self.blamed.and_then(|blamed| fields::summary(&fields, &blamed));
+        failed.record.details.fields = if self.lacks_view && !fields::has_state(&fields) {
+            Some(fields::NO_STATE.to_owned())
+        } else {
+            self.blamed.and_then(|blamed| fields::summary(&fields, &blamed))
+        };
         link.send(&Event::Failed(Box::new(failed)));
     }
 

@@ -25,6 +25,7 @@ use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
 use labrt::sim::{self, Engine};
 use labsupervisor::worker;
 use labworld::report::Attachment;
+use labworld::view::{self, ViewUse};
 
 use self::fields::Sampling;
 use self::shrink::{Smaller, shrink};
@@ -236,6 +237,9 @@ impl TestCase {
         let suspect = stops.as_ref().and_then(|stops| stops.server.clone());
         let has_fields = can_stop
             && (recording.is_raft() || recording.groups.iter().any(|group| group.run.is_raft()));
+        let lacks_view = self.test.solution == ["raft"]
+            && view::USED.get() != Some(&ViewUse::Nothing)
+            && recording.gaps.iter().any(|gap| gap == labrecord::raft::NO_VIEW);
 
         let scenarios =
             recording.tracks.iter().find(|track| is_same && track.name == SCENARIO).cloned();
@@ -275,7 +279,8 @@ impl TestCase {
         let ending = if options.settings.replay.is_some() { "replay.html" } else { "html" };
         let page = Attachment { what: "timeline", ending, text };
         let blamed = record.blamed_server().or(suspect);
-        let sampling = has_fields.then(|| Sampling::new(self, seed, options, run, blamed, &page));
+        let sampling =
+            has_fields.then(|| Sampling::new(self, seed, options, run, blamed, lacks_view, &page));
         Some((page, sampling))
     }
 }

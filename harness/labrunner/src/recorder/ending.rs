@@ -1,11 +1,11 @@
 //! Completes a cluster's recording after the run, by decoding saves and inferring the state that servers do not expose.
 
 use labrecord::model::{Event, EventKind, Run};
+use labrecord::raft::NO_VIEW;
 use labtester::system::System;
 
 use super::Tape;
 
-const NO_VIEW: &str = "Raft::view returns None or cannot be right, so roles and terms are inferred from messages, and logs are unknown.";
 const NO_LOG: &str = "Raft::view shows no log.";
 const NO_TIMERS: &str = "Election timers cannot be observed. The page shows instead how long ago each server last received a request.";
 

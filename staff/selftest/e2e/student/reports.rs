@@ -210,6 +210,7 @@ fn the_advice_of_every_lab_cites_pages_of_its_folder() {
     for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(2)) {
         check_files(&labs, &format!("book/en/src/debugging/symptoms.md#{section}"));
     }
+    check_files(&labs, &labs.read("harness/labrecord/src/advice/no_state.tsv"));
     let cited = r"grep -rhv '^ *//' harness/labrun*/src | grep -oE '[A-Za-z/]+\.md'";
     check_files(&labs, &labs.ok(cited).0);
 }
