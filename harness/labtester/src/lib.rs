@@ -106,6 +106,7 @@ pub mod saved_logs;
 pub mod service;
 #[doc(hidden)]
 pub mod sites;
+mod slow_disk;
 mod stall;
 pub mod text;
 #[doc(hidden)]
@@ -143,5 +144,6 @@ pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 #[doc(inline)]
 pub use service::takes_snapshot_at;
+pub use slow_disk::SlowDisk;
 #[doc(hidden)]
 pub use views::Views;

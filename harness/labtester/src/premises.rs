@@ -47,6 +47,10 @@ pub const ENTRIES_DISCARDED: Premise = Premise::new(
 pub const SNAPSHOT_INSTALLED: Premise =
     Premise::that("a follower is brought up to date by a snapshot");
 
+/// [`SlowDisk::restart_on_answer`](crate::SlowDisk::restart_on_answer) has crashed a server in time.
+pub const SLOW_SERVER_CRASHED: Premise =
+    Premise::that("a server with a slow disk crashes right after its answer");
+
 /// The network has lost a request or a reply.
 pub const MESSAGE_LOST: Premise =
     Premise::new("the network loses a message", "that the servers send messages");

@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
-use labrt::{sim, time};
+use labrt::{sim, thread, time};
 use labstress::generated::{self, Part};
 use labtester::elections::SURELY_SAVED;
-use labtester::expect::ELECTION_TIMEOUT;
-use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
+use labtester::expect::{COMMIT, ELECTION_TIMEOUT, PROGRESS};
+use labtester::premises::{
+    ENTRY_REPLACED, LEADER_REPLACED, SLOW_SERVER_CRASHED, TWO_LEADERS_COMMIT,
+};
 use labtester::task::poll;
-use labtester::{Cluster, requirements};
+use labtester::{Cluster, Purpose, requirements};
 use raftapi::ServerId;
 
 use super::{crash_leaders, expect_recovery, lab_3c, restart_and_connect};
@@ -27,7 +29,8 @@ use crate::endings::OUTAGE_SURVIVED;
 ///    two leaders in that term.
 ///
 /// Variants change what the voter handles before the crash, or restart a server that voted for itself or has just
-/// learned of a newer term. Afterwards the cluster must recover and commit a command, and survive this part's ending.
+/// learned of a newer term. In the last two, the voter's disk is slow, so a vote that is sent before it is saved is
+/// lost. Afterwards the cluster must recover and commit a command, and survive this part's ending.
 #[test]
 fn a_vote_survives_a_crash() {
     let lab = lab_3c("crashes right after a vote").worth(1, &[OUTAGE_SURVIVED, LEADER_REPLACED]);
@@ -113,11 +116,12 @@ fn a_replaced_entry_survives_a_crash() {
 }
 
 /// A follower that crashes right after it acknowledged entries still has them after its restart (Raft 5.3, Figure 2:
-/// log[]). A candidate that restarts in the middle of an election does not win with a minority (Raft 5.2).
+/// log[]). So does a leader that has counted its own copy. A candidate that restarts in the middle of an election does
+/// not win with a minority (Raft 5.2).
 #[test]
 fn acknowledged_entries_survive_a_crash() {
     lab_3c("crashes right after entries")
-        .worth(1, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT])
+        .worth(1, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT, SLOW_SERVER_CRASHED])
         .servers(5)
         .run(|cluster| {
             // A restarted server must apply its log again from the first command.
@@ -140,7 +144,36 @@ fn acknowledged_entries_survive_a_crash() {
             for _ in 0..3 {
                 restart_a_candidate_in_a_minority(cluster);
             }
+
+            // So far, saves took no time. Now one server's disk is slow: first a follower's, then the leader's.
+            for steps in [1, 0] {
+                commit_with_a_slow_disk(cluster, steps);
+            }
         });
+}
+
+/// Restarts a server with a slow disk as soon as its copy of an entry counts. It is `steps` places after the leader.
+fn commit_with_a_slow_disk(cluster: &Cluster, steps: usize) {
+    // Leave the leader with a bare majority, so that it needs the slow server's copy.
+    let leader = cluster.expect_settled_leader();
+    let index = cluster.expect_agreement_of(5).next();
+    let majority = [0, 1, 2].map(|steps| cluster.after(leader, steps));
+    let (slow, others) = (majority[steps], cluster.all_but(&majority));
+    cluster.disconnect_each(&others);
+
+    // The server crashes when its reply arrives, or when the entry is applied. A leader may send the entry while it is
+    // still saving, but must not count itself yet. `start` may wait for the disk, so another thread calls it.
+    let (disk, client) = (cluster.slow_disk(slow, Purpose::Append), cluster.clone());
+    thread::spawn(move || client.propose(leader));
+    disk.restart_on_answer(COMMIT, || cluster.applied_within(index, 1, Duration::ZERO));
+    cluster.applied_within(index, 1, ELECTION_TIMEOUT / 5);
+
+    // It carries on with the two servers that missed the entry. If it has lost an applied entry, they commit another
+    // command at that index.
+    cluster.disconnect_each(&majority);
+    cluster.connect_each(&[slow, others[0], others[1]]);
+    cluster.expect_agreement_on(&cluster.command(), 3, PROGRESS + cluster.repairs());
+    expect_recovery(cluster);
 }
 
 /// Restarts a candidate that has two of five votes. It can reach only the server that has already voted for it, so it

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
-use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
+use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
 use labtester::premises::{
-    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
+    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SLOW_SERVER_CRASHED,
+    SNAPSHOT_INSTALLED,
 };
-use labtester::{Cluster, requirements, takes_snapshot_at};
+use labtester::{Cluster, Purpose, requirements, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{
-    COMMAND, agree, agree_on_many, lab_3d, restart_all, restart_and_connect, take_snapshots,
-    with_install,
+    COMMAND, MISSED, agree, agree_on_many, lab_3d, restart_all, restart_and_connect, start_many,
+    take_snapshots, with_install,
 };
 
 /// A snapshot is saved as soon as it is taken, even if no other command follows (Raft 7).
@@ -34,7 +35,7 @@ fn a_snapshot_is_saved_immediately() {
 #[test]
 fn an_acknowledged_snapshot_survives_a_crash() {
     with_install("crashes right after a snapshot")
-        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, SLOW_SERVER_CRASHED])
         .run(|cluster| {
             for _ in 0..3 {
                 // A follower is down for so many commands that it needs a snapshot.
@@ -53,7 +54,32 @@ fn an_acknowledged_snapshot_survives_a_crash() {
                 drop(nemesis);
                 agree(cluster, 3);
             }
+
+            // So far, saves took no time, so even one that began after the reply was done before the crash.
+            for _ in 0..2 {
+                install_on_a_slow_disk(cluster);
+            }
         });
+}
+
+/// Restarts a follower with a slow disk as soon as it has acknowledged a snapshot.
+fn install_on_a_slow_disk(cluster: &Cluster) {
+    // The follower is down for so many commands that it needs a snapshot.
+    let leader = cluster.expect_settled_leader();
+    let follower = cluster.after(leader, 1);
+    cluster.crash(follower);
+    start_many(cluster, leader, MISSED);
+    let last = agree(cluster, 2);
+    cluster.restart(follower);
+
+    // If it replies before its save is done, it loses the snapshot, but the leader believes that it has it.
+    let disk = cluster.slow_disk(follower, Purpose::Snapshot);
+    cluster.connect(follower);
+    disk.restart_on_answer(PROGRESS, || cluster.applied_within(last, 3, Duration::ZERO));
+
+    // It must catch up without new commands, which would lead to another snapshot and hide the loss.
+    cluster.connect(follower);
+    cluster.expect_applied(last, 3);
 }
 
 /// The log and the snapshot on the disk match after every save, so a server that crashes between two saves can restart

@@ -133,6 +133,12 @@ impl Case {
                 for context in self.contexts(director.part, labrt::rand::seed()) {
                     player.play(context);
                 }
+                if director.part == Part::Votes {
+                    // The rule is `one_vote`. After a late reply, the pivot may know the term before it is asked.
+                    for path in [Path::Vote, Path::VoteReply] {
+                        player.play(Context { rule: 0, path, conditions: 0, has_slow_disk: true });
+                    }
+                }
             }
             Program::Race { rule, path, ends } => player.race(rule, path, ends, PLAYS_PER_RACE),
             Program::RandomRace => {

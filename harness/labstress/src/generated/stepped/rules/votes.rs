@@ -81,6 +81,9 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     if let Some(reply) = late_reply.take_if(|_| director.chance(0.5)) {
         network.release(reply)?;
     }
+    if context.has_slow_disk {
+        director.restart_on_vote(pivot, winner, &cast.near_majority());
+    }
     director.collect_votes(winner, &cast.near_majority())?;
 
     match (late_reply.or(old_request), context.path) {

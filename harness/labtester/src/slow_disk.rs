@@ -1,0 +1,103 @@
+//! Tests that a server saves before it answers (Raft Figure 2, "Persistent state").
+//!
+//! A save normally takes no time, so a server that answers first and saves next beats any crash. On a slow disk, it is
+//! still saving when its answer arrives, and a crash at that moment loses what the answer promised.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use labrpc::NetEventKind::{ReplyDelivered, RequestDelivered};
+use labrt::sim;
+use labrt::time::{self, Duration};
+use labworld::token::{Hold, Token};
+use raftapi::ServerId;
+use raftapi::harness::Disk as _;
+
+use crate::choices::Verb;
+use crate::premises::SLOW_SERVER_CRASHED;
+use crate::task::poll;
+use crate::text::{at, span};
+use crate::{Cluster, Purpose};
+
+/// How long each save takes. Three in a row stay below [`SURELY_SAVED`](crate::elections::SURELY_SAVED).
+const SLOW_SAVE: Duration = Duration::from_millis(15);
+
+/// A server whose saves are slow, and which is about to get a request. See [`Cluster::slow_disk`].
+#[must_use = "dropping this makes the disk fast again"]
+pub struct SlowDisk<'a> {
+    cluster: &'a Cluster,
+    server: ServerId,
+    has_answered: Arc<AtomicBool>,
+    /// Held during each slow save.
+    saving: Token,
+    active: Hold,
+}
+
+impl Cluster {
+    /// Makes each save of `server` take 15 ms, and watches for its answer to the next request with this `purpose`.
+    ///
+    /// If no RPC method has that purpose, as in a design with a single method, the request is the next one that makes
+    /// the server save.
+    pub fn slow_disk(&self, server: ServerId, purpose: Purpose) -> SlowDisk<'_> {
+        let name = self.name_of(server).to_owned();
+        let what = format!("each save of {name} takes {}", span(SLOW_SAVE));
+        let is_slow = self.world().injects(Verb::HoldUp, &what);
+        let has_method = self.purposes().knows(purpose);
+        let (token, is_asked) = (Token::default(), Arc::new(AtomicBool::new(false)));
+        let has_answered = Arc::new(AtomicBool::new(false));
+        let (active, saving) = (token.hold(), Token::default());
+
+        let (watching, asked, saves) = (token.clone(), Arc::clone(&is_asked), saving.clone());
+        self.persister(server).before_save(move |_| {
+            asked.fetch_or(!has_method, Relaxed);
+            if is_slow && watching.is_held() {
+                let _saving = saves.hold();
+                time::sleep(SLOW_SAVE);
+            }
+        });
+
+        let (cluster, answered) = (self.downgrade(), Arc::clone(&has_answered));
+        self.observe_messages(move |event| {
+            let Some(cluster) = cluster.upgrade().filter(|_| token.is_held()) else { return };
+            if event.kind == RequestDelivered && event.to == name {
+                is_asked.fetch_or(cluster.purpose(event.method) == purpose, Relaxed);
+            }
+            let is_answer = if cluster.answers_are_calls() {
+                event.kind == RequestDelivered && event.from == name
+            } else {
+                event.kind == ReplyDelivered && event.to == name
+            };
+            answered.fetch_or(is_answer && is_asked.load(Relaxed), Relaxed);
+        });
+        SlowDisk { cluster: self, server, has_answered, saving, active }
+    }
+}
+
+impl SlowDisk<'_> {
+    /// Crashes the server as soon as its answer has arrived, or `is_relied_on` shows that another server has acted on
+    /// it, but after `patience` at the latest. The server restarts with a fast disk, and stays disconnected.
+    ///
+    /// `is_relied_on` must not query the slow server, which might not respond until its save is done.
+    pub fn restart_on_answer(self, patience: Duration, mut is_relied_on: impl FnMut() -> bool) {
+        let SlowDisk { cluster, server, has_answered, saving, active } = self;
+        let mut is_due = false;
+        poll(patience, Duration::from_millis(1), || {
+            is_due = has_answered.load(Relaxed) || is_relied_on();
+            is_due
+        });
+        if is_due {
+            cluster.witness(SLOW_SERVER_CRASHED);
+        }
+        drop(active);
+        let (was_saving, restarts, now) = (saving.is_held(), cluster.restarts(), sim::elapsed());
+        cluster.restart(server);
+        // Shrinking may have omitted the crash.
+        if was_saving && cluster.restarts() > restarts {
+            cluster.measures().note_on_failure(&format!(
+                "{server} crashed during a slow save, {}, so that save was lost. Check that a \
+                 server replies, and a leader counts its own copy, only after `save` has returned",
+                at(now)
+            ));
+        }
+    }
+}
