@@ -7,6 +7,8 @@
 //! waits. The second client must not get the lock until the first releases it. Then the test pauses a client between
 //! the steps of `acquire`, while a rival tries to take the same lock. The two must not both hold the lock.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use kvcheck::KvClient;
@@ -161,13 +163,16 @@ fn a_client_waits_as_long_as_the_lock_is_held() {
 }
 
 /// Even if a client is cut off during `acquire` or `release`, the lock never has two holders and never gets stuck. It
-/// does not matter which message is lost first, or what a rival client does in the meantime.
+/// does not matter which message is lost first, or what a rival client does in the meantime. `release` returns even if
+/// the rival has taken the lock.
 #[test]
 fn a_rival_acts_while_a_client_is_cut_off() {
     let lab = lab("2B", "a loss at each message").worth(4, &[HANDED_OVER, CUT_OFF]);
     lab.time_limit(Duration::from_hours(1)).virtual_time_only().run(|world| {
         /// No solution needs this many messages for an uncontended `acquire` and `release`.
         const MOST_MESSAGES: u32 = 40;
+        /// How long `release` may take once the server is reachable.
+        const RELEASE: Duration = Duration::from_secs(30);
         let locks = Locks::start(world);
         let client = locks.client();
         let rival = locks.client();
@@ -178,7 +183,12 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                 // iteration moves the cut one message later.
                 let lock = locks.handle(&client, "a");
                 losses.lose_all_after(spared);
-                let turn = begin_turn(&client, lock, || sleep(Duration::from_millis(10)));
+                let has_held = Arc::new(AtomicBool::new(false));
+                let holds = Arc::clone(&has_held);
+                let turn = begin_turn(&client, lock, move || {
+                    holds.store(true, Ordering::Relaxed);
+                    sleep(Duration::from_millis(10));
+                });
                 while losses.count() == 0 && !turn.has_ended() {
                     world.sleep(Duration::from_millis(1));
                 }
@@ -212,9 +222,18 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                 // must not release it.
                 let_act(world, &turn, || false);
 
+                // A client that has got as far as `release` must return from it, however long the rival keeps the lock.
+                let waiting = if turn.has_ended() || has_held.load(Ordering::Relaxed) {
+                    let hint = "that `release` does not wait to see the lock free: another client may have taken it";
+                    turn.expect_within(RELEASE, Instant::now(), "`release`", hint);
+                    None
+                } else {
+                    Some(turn)
+                };
+
                 // The client tries again, and must wait if the rival still holds the lock.
-                let next_turn = turn
-                    .has_ended()
+                let next_turn = waiting
+                    .is_none()
                     .then(|| begin_turn(&client, locks.handle(&client, "a"), || ()));
                 if let Some(next_turn) = &next_turn {
                     let_act(world, next_turn, || false);
@@ -222,8 +241,7 @@ fn a_rival_acts_while_a_client_is_cut_off() {
 
                 // Once the rival releases the lock, every turn must finish.
                 drop(leave);
-                turn.wait();
-                next_turn.map(Begun::wait);
+                waiting.or(next_turn).map(Begun::wait);
                 rivals_turn.wait();
             }
         }
