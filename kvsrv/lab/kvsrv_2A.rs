@@ -222,7 +222,7 @@ fn a_clerk_resends_until_it_is_answered() {
             service.client().get(key);
         }
 
-        // Finally, a get and a put lose all their messages for a long time. Neither may give up.
+        // A get and a put lose all their messages for a long time. Neither may give up.
         if labrt::sim::active() {
             let (began, writer) = (Instant::now(), service.client());
             let clients = [client.client(), writer.client()];
@@ -235,6 +235,11 @@ fn a_clerk_resends_until_it_is_answered() {
             world.settle_after_outage(began, &|| get.has_ended() && put.has_ended());
             get.wait();
             put.wait();
+
+            // A reply takes 6 s. If the clerk has resent its request and moved on, the reply arrives during the next
+            // get, which must not return the other key's value.
+            let name = client.client().name();
+            service.server.reply_late_to(name, ["late", "k1"], |key| drop(client.get(key)));
         }
     });
 }

@@ -41,7 +41,7 @@ use labtester::kv::premises::{
     WRITE_SURVIVES_RESTART,
 };
 use labtester::kv::{Begun, Campaign, Client, rewrites};
-use labtester::premises::{MESSAGE_LOST, Premise};
+use labtester::premises::{MESSAGE_LOST, Premise, REPLY_LATE};
 use labtester::{KvCluster, requirements};
 use raftapi::ServerId;
 use rand::seq::IteratorRandom as _;
@@ -143,16 +143,32 @@ fn concurrent() {
 }
 
 /// A server keeps working if it gives up requests at the very moment at which their entries are applied (Raft 8).
+/// A clerk that gives up on a call does not take its late reply for the reply to the next operation.
 #[test]
 fn a_server_survives_requests_that_it_gives_up() {
     let lab = lab_4a("requests given up while they are executed");
-    lab.worth(1, &[SERVICE_HELD_UP, WRITE_IS_RETRIED]).virtual_time_only().run_kv(|kv| {
-        // The test measures how long the leader waits before it gives up on a request. Then, in eight rounds, it delays
-        // the leader's service so that entries are applied just as their handlers time out. Whichever comes first, the
-        // server must not block or panic, and every put must complete.
-        kv.hold_a_retry_during(|| kv.expect_progress_after_abandoned_requests());
-        kv.expect_any_majority_to_serve();
-    });
+    lab.worth(1, &[SERVICE_HELD_UP, WRITE_IS_RETRIED, REPLY_LATE]).virtual_time_only().run_kv(
+        |kv| {
+            // The test measures how long the leader waits before it gives up on a request. Then, in eight rounds, it delays
+            // the leader's service so that entries are applied just as their handlers time out. Whichever comes first, the
+            // server must not block or panic, and every put must complete.
+            kv.hold_a_retry_during(|| kv.expect_progress_after_abandoned_requests());
+
+            // A reply takes 6 s. If the clerk has retried and moved on, it arrives during the next operation. That get must
+            // not return the other key's value, and that put must not return before it is executed.
+            let mut client = kv.client();
+            let (name, keys) = (client.name().to_owned(), ["first", "second"]);
+            for key in keys {
+                client.put(key, key);
+            }
+            kv.reply_late_to(&name, keys, |key| drop(client.get(key)));
+            kv.reply_late_to(&name, keys, |key| {
+                client.put(key, "new");
+                kv.client().get(key);
+            });
+            kv.expect_any_majority_to_serve();
+        },
+    );
 }
 
 /// An operation is executed only once, even if the client retries it because it may have been lost (Raft 8).

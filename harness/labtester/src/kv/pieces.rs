@@ -138,8 +138,8 @@ impl<'a> Key<'a> {
             let (piece, write) = self.foreign.range(..=get.rest).next_back()?;
             let (writer, key) = (&write.client, write.op.key());
             let what = format!("it contains `{piece}`, which {writer} wrote to key {key}");
-            let hint =
-                "that the entry applied at an index is the one that the request is waiting for";
+            let hint = "that the entry applied at an index is the one that the request is waiting for, \
+                        and that a clerk does not use a late reply to an earlier call";
             return get.rest.starts_with(piece).then_some((what, hint));
         }
         if let Some(found) = self.came_back(get) {

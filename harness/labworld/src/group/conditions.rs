@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use labdisk::ServerId;
 use labrpc::{Conditions, DelayRange};
+use labrt::event;
+use labrt::time::{self, Duration, Instant};
 
 use super::Group;
 use crate::choices::Verb;
@@ -94,6 +96,38 @@ impl Group {
         let what = format!("delay the replies from {from} to {to}");
         let label = (Verb::HoldBack, fault::is_dead("HoldBackReplies"));
         self.disturb(label, &what, vec![(from, to)], late)
+    }
+
+    /// Calls `operation` with each of two keys. It must make `client` send a request, and wait for the reply.
+    ///
+    /// The reply to the first request takes 6 s. If the client times out and retries, that reply arrives during the
+    /// second operation, before the second request has reached a server.
+    #[doc(hidden)]
+    pub fn reply_late_to(&self, client: &str, keys: [&str; 2], mut operation: impl FnMut(&str)) {
+        const LATE: Duration = Duration::from_secs(6);
+        /// Without faults, a server replies within this time.
+        const WINDOW: Duration = Duration::from_millis(300);
+
+        let is_late = self.world().injects(Verb::Reorder, &format!("a reply to {client} is late"));
+        let mut run = |key, conditions| {
+            for server in self.servers().filter(|_| is_late) {
+                let network = self.world().network().clone();
+                let (server, client) = (self.name_of(server).to_owned(), client.to_owned());
+                let set = move |conditions| {
+                    network.set_link_conditions(&server, &client, conditions);
+                    network.set_link_conditions(&client, &server, conditions);
+                };
+                set(Some(conditions));
+                event::after(WINDOW, move || set(None));
+            }
+            operation(key);
+        };
+        let (usual, began) = (Conditions::reliable(), Instant::now());
+        let [late, slow] = [LATE, 2 * WINDOW].map(|delay| DelayRange { min: delay, max: delay });
+        run(keys[0], Conditions { late_reply: 1.0, late_reply_delay: late, ..usual });
+        time::sleep_until(began + LATE - WINDOW / 10);
+        run(keys[1], Conditions { extra_request_delay: slow, ..usual });
+        time::sleep(WINDOW);
     }
 
     /// Delays every request that `from` sends to `to`. Requests may be reordered, and callers keep
