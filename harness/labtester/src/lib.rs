@@ -144,6 +144,5 @@ pub use recorder::Recorder;
 pub use report::{Attachment, Failure, Report, Verdict};
 #[doc(inline)]
 pub use service::takes_snapshot_at;
-pub use slow_disk::SlowDisk;
 #[doc(hidden)]
 pub use views::Views;

@@ -47,7 +47,7 @@ pub const ENTRIES_DISCARDED: Premise = Premise::new(
 pub const SNAPSHOT_INSTALLED: Premise =
     Premise::that("a follower is brought up to date by a snapshot");
 
-/// [`SlowDisk::restart_on_answer`](crate::SlowDisk::restart_on_answer) has crashed a server in time.
+/// [`Cluster::restart_on_answer`] has crashed a server in time.
 pub const SLOW_SERVER_CRASHED: Premise =
     Premise::that("a server with a slow disk crashes right after its answer");
 

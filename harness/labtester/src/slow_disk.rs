@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use labrpc::NetEventKind::{ReplyDelivered, RequestDelivered};
 use labrt::sim;
 use labrt::time::{self, Duration};
-use labworld::token::{Hold, Token};
+use labworld::token::Token;
 use raftapi::ServerId;
 use raftapi::harness::Disk as _;
 
@@ -22,33 +22,31 @@ use crate::{Cluster, Purpose};
 /// How long each save takes. Three in a row stay below [`SURELY_SAVED`](crate::elections::SURELY_SAVED).
 const SLOW_SAVE: Duration = Duration::from_millis(15);
 
-/// A server whose saves are slow, and which is about to get a request. See [`Cluster::slow_disk`].
-#[must_use = "dropping this makes the disk fast again"]
-pub struct SlowDisk<'a> {
-    cluster: &'a Cluster,
-    server: ServerId,
-    has_answered: Arc<AtomicBool>,
-    /// Held during each slow save.
-    saving: Token,
-    active: Hold,
-}
-
 impl Cluster {
-    /// Makes each save of `server` take 15 ms, and watches for its answer to the next request with this `purpose`.
+    /// Makes each save of `server` take 15 ms, calls `ask`, and crashes the server as soon as its answer to a request
+    /// with this `purpose` has arrived. The server restarts with a fast disk, and stays disconnected.
     ///
-    /// If no RPC method has that purpose, as in a design with a single method, the request is the next one that makes
-    /// the server save.
-    pub fn slow_disk(&self, server: ServerId, purpose: Purpose) -> SlowDisk<'_> {
+    /// The crash also comes when `is_relied_on` shows that the cluster counts on the save, or after `patience`. That
+    /// function must not query the slow server, which might not respond until its save is done.
+    pub fn restart_on_answer(
+        &self,
+        server: ServerId,
+        purpose: Purpose,
+        patience: Duration,
+        ask: impl FnOnce(),
+        mut is_relied_on: impl FnMut() -> bool,
+    ) {
         let name = self.name_of(server).to_owned();
         let what = format!("each save of {name} takes {}", span(SLOW_SAVE));
         let is_slow = self.world().injects(Verb::HoldUp, &what);
         let has_method = self.purposes().knows(purpose);
-        let (token, is_asked) = (Token::default(), Arc::new(AtomicBool::new(false)));
-        let has_answered = Arc::new(AtomicBool::new(false));
-        let (active, saving) = (token.hold(), Token::default());
+        let [is_asked, has_answered] = [false; 2].map(|flag| Arc::new(AtomicBool::new(flag)));
+        let (token, saving) = (Token::default(), Token::default());
+        let active = token.hold();
 
         let (watching, asked, saves) = (token.clone(), Arc::clone(&is_asked), saving.clone());
         self.persister(server).before_save(move |_| {
+            // If no method has the purpose, as in a design with a single method, any request that causes a save counts.
             asked.fetch_or(!has_method, Relaxed);
             if is_slow && watching.is_held() {
                 let _saving = saves.hold();
@@ -69,31 +67,22 @@ impl Cluster {
             };
             answered.fetch_or(is_answer && is_asked.load(Relaxed), Relaxed);
         });
-        SlowDisk { cluster: self, server, has_answered, saving, active }
-    }
-}
 
-impl SlowDisk<'_> {
-    /// Crashes the server as soon as its answer has arrived, or `is_relied_on` shows that another server has acted on
-    /// it, but after `patience` at the latest. The server restarts with a fast disk, and stays disconnected.
-    ///
-    /// `is_relied_on` must not query the slow server, which might not respond until its save is done.
-    pub fn restart_on_answer(self, patience: Duration, mut is_relied_on: impl FnMut() -> bool) {
-        let SlowDisk { cluster, server, has_answered, saving, active } = self;
+        ask();
         let mut is_due = false;
         poll(patience, Duration::from_millis(1), || {
             is_due = has_answered.load(Relaxed) || is_relied_on();
             is_due
         });
         if is_due {
-            cluster.witness(SLOW_SERVER_CRASHED);
+            self.witness(SLOW_SERVER_CRASHED);
         }
         drop(active);
-        let (was_saving, restarts, now) = (saving.is_held(), cluster.restarts(), sim::elapsed());
-        cluster.restart(server);
+        let (was_saving, restarts, now) = (saving.is_held(), self.restarts(), sim::elapsed());
+        self.restart(server);
         // Shrinking may have omitted the crash.
-        if was_saving && cluster.restarts() > restarts {
-            cluster.measures().note_on_failure(&format!(
+        if was_saving && self.restarts() > restarts {
+            self.measures().note_on_failure(&format!(
                 "{server} crashed during a slow save, {}, so that save was lost. Check that a \
                  server replies, and a leader counts its own copy, only after `save` has returned",
                 at(now)

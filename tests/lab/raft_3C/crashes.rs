@@ -161,11 +161,12 @@ fn commit_with_a_slow_disk(cluster: &Cluster, steps: usize) {
     let (slow, others) = (majority[steps], cluster.all_but(&majority));
     cluster.disconnect_each(&others);
 
-    // The server crashes when its reply arrives, or when the entry is applied. A leader may send the entry while it is
-    // still saving, but must not count itself yet. `start` may wait for the disk, so another thread calls it.
-    let (disk, client) = (cluster.slow_disk(slow, Purpose::Append), cluster.clone());
-    thread::spawn(move || client.propose(leader));
-    disk.restart_on_answer(COMMIT, || cluster.applied_within(index, 1, Duration::ZERO));
+    // Its saves take 15 ms, and it crashes when its reply arrives or the entry is applied. A leader may send the entry
+    // while it saves, but must not count itself yet. `start` may wait for the disk, so another thread calls it.
+    let client = cluster.clone();
+    let propose = || drop(thread::spawn(move || client.propose(leader)));
+    let is_applied = || cluster.applied_within(index, 1, Duration::ZERO);
+    cluster.restart_on_answer(slow, Purpose::Append, COMMIT, propose, is_applied);
     cluster.applied_within(index, 1, ELECTION_TIMEOUT / 5);
 
     // It carries on with the two servers that missed the entry. If it has lost an applied entry, they commit another

@@ -72,10 +72,10 @@ fn install_on_a_slow_disk(cluster: &Cluster) {
     let last = agree(cluster, 2);
     cluster.restart(follower);
 
-    // If it replies before its save is done, it loses the snapshot, but the leader believes that it has it.
-    let disk = cluster.slow_disk(follower, Purpose::Snapshot);
-    cluster.connect(follower);
-    disk.restart_on_answer(PROGRESS, || cluster.applied_within(last, 3, Duration::ZERO));
+    // Its saves take 15 ms. If it replies before the save is done, it loses a snapshot that the leader counts on.
+    let connect = || cluster.connect(follower);
+    let has_caught_up = || cluster.applied_within(last, 3, Duration::ZERO);
+    cluster.restart_on_answer(follower, Purpose::Snapshot, PROGRESS, connect, has_caught_up);
 
     // It must catch up without new commands, which would lead to another snapshot and hide the loss.
     cluster.connect(follower);

@@ -1,9 +1,9 @@
 //! The steps with which stepped scenes force elections.
 
 use labrt::sim;
+use labtester::Failure;
 use labtester::expect::PROGRESS;
 use labtester::text::{at, list, span};
-use labtester::{Failure, Purpose};
 use raftapi::{ServerId, Term};
 
 use super::{Director, without};
@@ -128,24 +128,6 @@ impl Director<'_> {
             .step(|| format!("let {candidate} collect votes from {}", list(voters)));
         self.network.exchange_until(candidate, voters, || self.cluster.leads(candidate));
         self.cluster.leads(candidate).then_some(())
-    }
-
-    /// Lets a candidate talk to `voters`, and restarts one of them, whose disk is slow, as soon as its vote arrives.
-    #[track_caller]
-    pub(in super::super) fn restart_on_vote(
-        &self,
-        slow: ServerId,
-        candidate: ServerId,
-        voters: &[ServerId],
-    ) {
-        let step = || format!("restart {slow} as soon as its vote reaches {candidate}");
-        let _step = self.network.script.step(step);
-        self.cluster.slow_disk(slow, Purpose::Vote).restart_on_answer(HEARTBEAT, || {
-            let ends = [candidate];
-            self.network.deliver(|it| it.goes(&ends, voters) || it.goes(voters, &ends));
-            self.cluster.leads(candidate)
-        });
-        self.cluster.connect(slow);
     }
 
     /// Makes these servers campaign one by one until one wins, and returns the winner. If the winner wrongly lacks a

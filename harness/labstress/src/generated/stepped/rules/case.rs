@@ -136,7 +136,7 @@ impl Case {
                 if director.part == Part::Votes {
                     // The rule is `one_vote`. After a late reply, the pivot may know the term before it is asked.
                     for path in [Path::Vote, Path::VoteReply] {
-                        player.play(Context { rule: 0, path, conditions: 0, has_slow_disk: true });
+                        player.play(Context { rule: 0, path, conditions: 0, is_slow: true });
                     }
                 }
             }

@@ -320,19 +320,14 @@ struct Context {
     /// A bit mask in which bit `i` is set if the rule's `i`-th condition holds.
     conditions: u8,
     /// `true` if the pivot saves slowly, and restarts as soon as its vote arrives.
-    has_slow_disk: bool,
+    is_slow: bool,
 }
 
 impl Context {
     fn all() -> impl Iterator<Item = Context> {
         RULES.iter().enumerate().flat_map(|(rule, Rule { paths, conditions, .. })| {
             (0..1 << conditions.len()).flat_map(move |conditions| {
-                paths.iter().map(move |&path| Context {
-                    rule,
-                    path,
-                    conditions,
-                    has_slow_disk: false,
-                })
+                paths.iter().map(move |&path| Context { rule, path, conditions, is_slow: false })
             })
         })
     }
@@ -403,7 +398,7 @@ impl fmt::Display for Context {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({}", RULES[self.rule].name, self.path.name())?;
         self.conditions().try_for_each(|condition| write!(f, ", {}", condition.name()))?;
-        f.write_str(if self.has_slow_disk { ", with a slow disk)" } else { ")" })
+        f.write_str(if self.is_slow { ", with a slow disk)" } else { ")" })
     }
 }
 

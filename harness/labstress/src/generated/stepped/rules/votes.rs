@@ -1,5 +1,6 @@
 //! Scenarios for the rules on granting and counting votes (Raft 5.2, 5.4.1).
 
+use labtester::Purpose;
 use raftapi::{ServerId, Term};
 
 use super::Condition::{Compacted, Restart, SameCandidate};
@@ -81,8 +82,15 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     if let Some(reply) = late_reply.take_if(|_| director.chance(0.5)) {
         network.release(reply)?;
     }
-    if context.has_slow_disk {
-        director.restart_on_vote(pivot, winner, &cast.near_majority());
+    if context.is_slow {
+        let _step = network.script.step(|| format!("restart {pivot} as soon as its vote arrives"));
+        let (cluster, voters, ends) = (director.cluster, cast.near_majority(), [winner]);
+        let has_won = || {
+            network.deliver(|it| it.goes(&ends, &voters) || it.goes(&voters, &ends));
+            cluster.leads(winner)
+        };
+        cluster.restart_on_answer(pivot, Purpose::Vote, HEARTBEAT, || (), has_won);
+        cluster.connect(pivot);
     }
     director.collect_votes(winner, &cast.near_majority())?;
 
