@@ -5,8 +5,8 @@
 //! with the kind of failure, and the report names the first one that could have caused it.
 
 use labpage::happened;
-use labrecord::Verdict;
 use labrecord::finding::{Finding as Reported, Source, choose};
+use labrecord::{Stop, Verdict};
 
 use crate::cause::Cause;
 use crate::diagnosis::waiting_since;
@@ -112,6 +112,10 @@ impl Explanation {
         let pattern = self.diagnosis.as_ref().map(|Diagnosis { seen, hint }| Reported {
             is_conclusive: false,
             is_omission: hint.cause.is_about_timing(),
+            stop: hint.server.zip(run.verdict.as_ref()).map(|(server, verdict)| Stop {
+                node: format!("{group}.{server}").trim_prefix('.').to_owned(),
+                at: verdict.at,
+            }),
             ..shown(Source::Pattern, hint.text(), seen.clone())
         });
         [lock, violation, pattern].into_iter().flatten().collect()

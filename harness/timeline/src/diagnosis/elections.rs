@@ -36,7 +36,7 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
         .silent_winner()
         .or_else(|| ignored_terms(evidence))
         .or_else(|| campaigns.partial_campaign())
-        .or_else(|| evidence.servers().find_map(|server| missing_campaign(evidence, server)))
+        .or_else(|| evidence.servers().find_map(|it| Some(missing_campaign(evidence, it)?.on(it))))
         .or_else(|| campaigns.split_votes())
 }
 
@@ -72,12 +72,12 @@ pub(super) fn neglected_follower(evidence: &Evidence) -> Option<Diagnosis> {
         }
         None => (Cause::Heartbeats, text),
     };
-    Some(cause.shown_by(Role::Leader, Act::Request, text))
+    Some(cause.shown_by(Role::Leader, Act::Request, text).on(leader.server))
 }
 
 /// Finds a server that keeps sending requests in an old term after it has received a newer one.
 pub(super) fn ignored_terms(evidence: &Evidence) -> Option<Diagnosis> {
-    evidence.servers().find_map(|server| outdated_requests(evidence, server))
+    evidence.servers().find_map(|server| Some(outdated_requests(evidence, server)?.on(server)))
 }
 
 /// Checks whether this server keeps sending requests in an old term after it has received a newer one.
@@ -188,18 +188,16 @@ impl<'a> Campaigns<'a> {
         } else {
             (Cause::BecomesLeader, Role::Candidate, Act::Elected)
         };
-        Some(cause.shown_by(
-            role,
-            act,
-            format!(
-                "{server} had {} of {} votes in {term} (from {}) at {}, but sent nothing as \
-                 leader of that term",
-                quorum.others.len() + 1,
-                evidence.run.servers,
-                list([server].into_iter().chain(&quorum.others).copied()),
-                seconds(quorum.at)
-            ),
-        ))
+        let text = format!(
+            "{server} had {} of {} votes in {term} (from {}) at {}, but sent nothing as leader of \
+             that term",
+            quorum.others.len() + 1,
+            evidence.run.servers,
+            list([server].into_iter().chain(&quorum.others).copied()),
+            seconds(quorum.at)
+        );
+        let voter = requests.iter().find(|call| role == Role::Follower && has_older_term(call));
+        Some(cause.shown_by(role, act, text).on(voter.map_or(*server, |call| call.to)))
     }
 
     /// Finds a candidate that stops asking for votes while its last call is unanswered.
@@ -218,7 +216,7 @@ impl<'a> Campaigns<'a> {
                 "{server} asked only {asked} for a vote in {term}, and got no reply from {}",
                 last.to
             );
-            Some(Cause::InParallel.shown_by(Role::Candidate, Act::Request, text))
+            Some(Cause::InParallel.shown_by(Role::Candidate, Act::Request, text).on(*server))
         })
     }
 

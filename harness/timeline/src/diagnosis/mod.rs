@@ -15,6 +15,7 @@ mod slow;
 
 use labrecord::Verdict;
 use labrecord::words::list;
+use raftapi::ServerId;
 
 use crate::cause::Cause;
 use crate::finding::Act;
@@ -44,6 +45,8 @@ pub struct Hint {
     /// The step that the server takes incorrectly, or fails to take.
     pub act: Act,
     pub(crate) cause: Cause,
+    /// The server that probably has the bug, if the evidence singles one out.
+    pub(crate) server: Option<ServerId>,
 }
 
 impl Hint {
@@ -57,11 +60,16 @@ impl Cause {
     /// Creates a diagnosis with this cause. `role` is the role of the suspected server, and `act` is the step that the
     /// server gets wrong. `seen` describes the evidence.
     fn shown_by(self, role: Role, act: Act, seen: String) -> Diagnosis {
-        Diagnosis { seen, hint: Hint { role, act, cause: self } }
+        Diagnosis { seen, hint: Hint { role, act, cause: self, server: None } }
     }
 }
 
 impl Diagnosis {
+    fn on(mut self, server: ServerId) -> Diagnosis {
+        self.hint.server = Some(server);
+        self
+    }
+
     /// Like [`of`](Self::of), but for a recording that contains only the end of the run.
     ///
     /// Only a few diagnoses are possible in that case. The others rely on the absence of a message or event, which a

@@ -22,8 +22,13 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let pairs: Vec<Pair> =
         followers.filter_map(|follower| Pair::new(evidence, leader, follower)).collect();
     let patterns = [Pair::rejections, Pair::repetitions, Pair::not_applied, Pair::lost_call];
-    let found = patterns.into_iter().find_map(|pattern| pairs.iter().find_map(pattern));
-    found.or_else(|| not_committed(evidence, &pairs))
+    let mut all = patterns.iter().flat_map(|pattern| pairs.iter().map(move |pair| (pattern, pair)));
+    let found = all.find_map(|(pattern, pair)| Some((pattern(pair)?, pair.follower)));
+    match found {
+        Some((found, follower)) if found.hint.role == Role::Follower => Some(found.on(follower)),
+        Some((found, _)) => Some(found.on(leader.server)),
+        None => not_committed(evidence, &pairs),
+    }
 }
 
 /// The leader of a term, and a follower that it can reach.
