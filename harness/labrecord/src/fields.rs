@@ -71,10 +71,13 @@ struct Held<'a> {
     gone: Micros,
     /// Whether the field has this value on all servers, throughout the run.
     is_constant: bool,
+    /// Whether it is in an item whose key the failure concerns, such as a lagging follower's.
+    has_key: bool,
 }
 
-/// Returns the text of a report's `fields` lines, or `None` if the server has no field that changes.
-pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
+/// Returns the text of a report's `fields` lines, or `None` if the server has no field that changes. The failure
+/// concerns the items of collections that have one of these `keys`.
+pub fn summary(fields: &[Field], blamed: &Stop, keys: &[String]) -> Option<String> {
     let is_shown = |field: &&Field| field.node == blamed.node && !is_hidden(&field.name);
     let own: Vec<_> = fields.iter().filter(is_shown).collect();
     // If a change may have come before or after the blamed step, go back to when the values are known.
@@ -84,8 +87,8 @@ pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
 
     let constants = constants(fields);
     let is_constant = |field: &Field| constants[&*field.name].is_some();
-    let mut held: Vec<_> =
-        own.iter().filter_map(|field| Held::of(field, known, is_constant(field))).collect();
+    let held = own.iter().filter_map(|field| Held::of(field, known, is_constant(field), keys));
+    let mut held: Vec<_> = held.collect();
     // The server may have crashed earlier, or have held its lock ever since.
     let at = held.iter().map(|held| held.until).max()?.min(known);
     // The blamed step may have removed some fields. A crash removes all, and then they are shown.
@@ -98,10 +101,12 @@ pub fn summary(fields: &[Field], blamed: &Stop) -> Option<String> {
     // Between two samples, a field can change and change back.
     let heading =
         format!("of {} at {}, each unchanged in every sample since:", blamed.node, seconds(at));
+    // Less room is needed if the failure singles out an item.
+    let room = if held.iter().any(|held| held.has_key) { MOST_LINES - 2 } else { MOST_LINES };
     let mut shown = Vec::new();
-    for candidate in by_importance(&held).into_iter().take(MOST_FIELDS) {
+    for candidate in by_importance(&held, at).into_iter().take(MOST_FIELDS) {
         shown.push(candidate);
-        if labelled_line("", &text(&heading, &shown, held.len())).lines().count() > MOST_LINES {
+        if labelled_line("", &text(&heading, &shown, held.len())).lines().count() > room {
             shown.pop();
         }
     }
@@ -115,14 +120,16 @@ pub fn has_state(fields: &[Field]) -> bool {
 
 impl<'a> Held<'a> {
     /// Returns the field's value at a time. If the server was down, this is the last value before its crash.
-    fn of(field: &'a Field, at: Micros, is_constant: bool) -> Option<Held<'a>> {
+    fn of(field: &'a Field, at: Micros, is_constant: bool, keys: &[String]) -> Option<Held<'a>> {
         let place =
             field.changes.iter().rposition(|change| change.at <= at && change.value.is_some())?;
         let since = &field.changes[place];
         let next = field.changes.get(place + 1);
         let (until, gone) = next.map_or((Micros::MAX, Micros::MAX), |next| (next.after, next.at));
         let value = since.value.as_deref()?;
-        Some(Held { name: &field.name, value, since, until, gone, is_constant })
+        let mut words = field.name.split_terminator(['[', ']']).skip(1).step_by(2);
+        let has_key = words.any(|word| keys.iter().any(|key| key == word.trim_matches('"')));
+        Some(Held { name: &field.name, value, since, until, gone, is_constant, has_key })
     }
 
     /// Returns when the field took its value, and in which term.
@@ -160,21 +167,26 @@ fn constants(fields: &[Field]) -> BTreeMap<&str, Option<&str>> {
     constants
 }
 
-/// Orders the fields so that every collection gets its first item before any gets its second. A wrong field has usually
-/// failed to change, so older values come first.
-fn by_importance<'a>(held: &'a [Held<'a>]) -> Vec<&'a Held<'a>> {
+/// Orders the fields so that every collection gets its first item before any gets its second.
+///
+/// The fields that the failure concerns come first: those that the step at `at` changed, and the items that have its
+/// keys. Each member of such an item counts as a collection. Any other wrong field has usually failed to change, so
+/// older values are preferred.
+fn by_importance<'a>(held: &'a [Held<'a>], at: Micros) -> Vec<&'a Held<'a>> {
+    let age = |held: &Held<'_>| at.saturating_sub(held.since.after).min(EXACT);
     let mut ordered: Vec<_> = held.iter().collect();
-    ordered.sort_by_key(|held| held.since.at);
+    ordered.sort_by_cached_key(|held| (age(held), !held.has_key, held.since.at));
 
     let mut counts = BTreeMap::new();
     let mut ranked = Vec::new();
     for held in ordered {
-        let count = counts.entry(held.name.split('[').next()).or_insert(0);
+        let member = held.name.rsplit(']').next().filter(|_| age(held) < EXACT || held.has_key);
+        let count = counts.entry((held.name.split('[').next(), member)).or_insert(0);
         *count += 1;
-        let depth =
-            held.name.trim_start_matches(SERVICE).trim_start_matches('.').matches('.').count();
-        let is_in_view = IN_VIEW.contains(&held.name);
-        ranked.push(((held.is_constant, is_in_view, *count + depth), held));
+        let path = member.unwrap_or(held.name).trim_start_matches(SERVICE).trim_start_matches('.');
+        let is_dull = held.is_constant || held.name.ends_with("size");
+        let is_in_view = member.is_none() && IN_VIEW.contains(&held.name);
+        ranked.push(((is_dull, is_in_view, *count + path.matches('.').count()), held));
     }
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, held)| held).collect()
@@ -218,7 +230,7 @@ mod tests {
     }
 
     fn at_one_second(fields: &[Field]) -> Option<String> {
-        summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 })
+        summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 }, &[])
     }
 
     #[test]

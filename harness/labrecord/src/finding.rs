@@ -85,6 +85,8 @@ pub struct Choice<'a> {
     pub cause: Option<&'a Finding>,
     /// The finding for the `earlier` line.
     pub earlier: Option<&'a Finding>,
+    /// The stop that was inferred from the run.
+    suspect: Option<&'a Stop>,
     stop: Option<&'a Stop>,
 }
 
@@ -122,9 +124,9 @@ pub fn choose(findings: &[Finding]) -> Choice<'_> {
     });
     // The task may have ended by design, so the debugger goes there only if there is no hint to follow.
     let step = earlier.filter(|found| found.source != Exit || cause.is_none());
-    let mut stops = step.into_iter().chain(cause).chain(given.iter().copied());
-    let stop = stops.find_map(|found| found.stop.as_ref());
-    Choice { hints: kept.chain(cause).collect(), cause, earlier, stop }
+    let suspect = step.into_iter().chain(cause).find_map(|found| found.stop.as_ref());
+    let stop = suspect.or_else(|| given.iter().find_map(|found| found.stop.as_ref()));
+    Choice { hints: kept.chain(cause).collect(), cause, earlier, suspect, stop }
 }
 
 impl Choice<'_> {
@@ -134,22 +136,22 @@ impl Choice<'_> {
             if found.evidence.is_empty() || Some(*found) == shown {
                 return found.hint.clone();
             }
-            format!("{}; the run shows: {}", found.hint, found.evidence)
+            let joint = if found.hint.ends_with('?') { " The" } else { "; the" };
+            format!("{}{joint} run shows: {}", found.hint, found.evidence)
         };
         self.hints.iter().map(line).collect::<Vec<_>>().join("\n")
     }
 }
 
 impl RunRecord {
-    /// Returns the server and the time of the step on the `earlier` line, if a server took it.
+    /// Returns the server that the findings blame, with the time of its step. If they blame nobody, returns `named`.
     #[doc(hidden)]
-    pub fn blamed_server(&self) -> Option<Stop> {
-        let found = choose(&self.details.findings).earlier?;
+    pub fn blamed_server(&self, named: Option<Stop>) -> Option<Stop> {
+        let Choice { earlier, suspect, .. } = choose(&self.details.findings);
+        let stop = suspect.cloned().or(named).filter(|stop| !is_client(&stop.node))?;
         // The stop of a panic is the panic itself, and a task may have exited by design.
-        let is_step = found.source != Source::Exit && self.verdict != Verdict::Panic;
-        let Stop { node, .. } =
-            found.stop.clone().filter(|stop| is_step && !is_client(&stop.node))?;
-        Some(Stop { node, at: found.at? })
+        let step = earlier.filter(|it| it.source != Source::Exit && self.verdict != Verdict::Panic);
+        Some(Stop { at: step.and_then(|found| found.at).unwrap_or(stop.at), ..stop })
     }
 
     /// Adds findings about the failure, and updates the hint, the earlier violation and the debugger's stop.
@@ -163,7 +165,13 @@ impl RunRecord {
             let source = if is_place { Source::Place } else { Source::Check };
             details.findings = vec![Finding::new(source, &report.hint)];
         }
-        details.findings.extend(new);
+        for mut found in new {
+            // A hint need not quote what is right above it.
+            if found.at.is_none() && report.observed.contains(&found.evidence) {
+                found.evidence.clear();
+            }
+            details.findings.push(found);
+        }
 
         let choice = choose(&details.findings);
         report.hint = choice.hint(None);

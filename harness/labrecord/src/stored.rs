@@ -163,7 +163,8 @@ fn details_of(record: &Record) -> Details {
 
 /// Removes the quotation of the earlier violation from a stored hint.
 pub(crate) fn without_quotation(hint: &str, earlier: &str) -> String {
-    hint.replace(&format!("; the run shows: {earlier}"), "")
+    let hint = hint.replace(&format!("; the run shows: {earlier}"), "");
+    hint.replace(&format!(" The run shows: {earlier}"), "")
 }
 
 /// Infers a version 1 record's cause from its failure title. These strings match stored records, so they must not

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, fmt, fs, hint};
 
+use labrecord::model::{Field, FieldChange};
 use labrpc::{Conditions, Service};
 use labrt::sync::Mutex;
 use labrt::time::Instant;
@@ -264,18 +265,74 @@ fn a_passing_run_is_not_sampled() {
     assert_eq!(page_of(&printed(output)).fields, []);
 }
 
+/// Returns the server on a report's `debug` line.
+fn debugged(report: &str) -> &str {
+    let command = section(report, "debug")[0].strip_prefix("cargo debug ").unwrap();
+    command.split('@').next().unwrap()
+}
+
 #[test]
-fn a_liveness_failure_shows_the_server_that_is_behind() {
+fn a_lagging_follower_is_shown_as_its_leader_sees_it() {
+    for view in ["yes", "no"] {
+        let variables = [(DEBUG, "reference"), ("LAB_VIEW", view), ("COLUMNS", "80")];
+        let report = printed(fails(LAB.servers(5), &variables, |cluster| {
+            let leader = cluster.expect_one_leader();
+            let [cut_off, follower] = [1, 4].map(|n| cluster.after(leader, n));
+            cluster.disconnect(cut_off);
+            cluster.expect_agreement_of(4);
+            let _pause = cluster.pause(follower);
+            let index = cluster.expect_agreement_of(3);
+            Failure::liveness("behind")
+                .servers([leader, follower, cut_off])
+                .index(index)
+                .observed(format!("{leader} {follower}"))
+                .raise()
+        }));
+        let (leader, follower) = section(&report, "observed")[0].split_once(' ').unwrap();
+        let fields = section(&report, "fields");
+        assert!(fields[0].starts_with(&format!("of {leader} at")) && fields.len() <= 8, "{report}");
+        assert!(fields.concat().contains(&format!("[{follower}].match_index=i1")), "{report}");
+        assert_eq!(debugged(&report), leader);
+    }
+}
+
+#[test]
+fn a_failure_that_points_at_nobody_has_fields_only_in_its_timeline() {
     let report = printed(fails(LAB, &[(DEBUG, "reference")], |cluster| {
-        let leader = cluster.expect_one_leader();
-        let follower = cluster.after(leader, 1);
-        cluster.disconnect(follower);
-        cluster.expect_agreement_of(2);
-        Failure::liveness("behind")
-            .servers([follower, leader])
-            .observed(follower.to_string())
-            .raise()
+        cluster.expect_agreement_of(3);
+        Failure::safety("something").raise()
     }));
-    let heading = format!("of {} at", section(&report, "observed")[0]);
-    assert!(section(&report, "fields")[0].starts_with(&heading), "{report}");
+    assert!(section(&report, "fields").is_empty(), "{report}");
+    assert!(!page_of(&report).fields.is_empty());
+}
+
+/// Returns the summary of S0 at one second. Each field changes from 0 to 1, at a time in microseconds.
+fn summary(changes: &[(String, u64)], keys: &[&str]) -> String {
+    let change =
+        |at, value: &str| FieldChange { after: at, at, term: None, value: Some(value.into()) };
+    let field = |(name, at): &(String, u64)| Field {
+        node: "S0".to_owned(),
+        name: name.clone(),
+        changes: vec![change(0, "0"), change(*at, "1")],
+    };
+    let fields: Vec<_> = changes.iter().map(field).collect();
+    let keys: Vec<_> = keys.iter().map(ToString::to_string).collect();
+    labrecord::fields::summary(&fields, &"S0@1".parse().unwrap(), &keys).unwrap()
+}
+
+#[test]
+fn the_item_that_a_failure_concerns_comes_before_its_siblings_and_sizes() {
+    let mut fields: Vec<_> = (1..20).map(|n| (format!("saved.part_{n}_size"), n * 1000)).collect();
+    for n in 1..20 {
+        fields.push((format!("role.peers[{n}].matched"), (20 + n) * 1000));
+        fields.push((format!("service.values[\"k{n}\"]"), (40 + n) * 1000));
+    }
+    let text = summary(&fields, &["17", "k18"]);
+    assert!(text.contains("[17].matched=") && text.contains(r#"["k18"]="#), "{text}");
+    assert!(!text.contains("_size"), "{text}");
+
+    fields.extend((20..40).map(|n| (format!("role.peers[{n}].matched"), 999_900 + n)));
+    fields.push(("commit_index".to_owned(), 1_000_000));
+    let text = summary(&fields, &[]);
+    assert!(text.contains("[39].matched=") && text.contains("commit_index="), "{text}");
 }

@@ -1,5 +1,6 @@
 //! Tests of the output: reports of failures, lines for passes, records.
 
+use labrecord::finding::{Finding, Source};
 use labrun::{Passes, Record, Seed};
 use labtester::{Failure, Verdict};
 use serde_json::{Value, json};
@@ -20,6 +21,21 @@ two leaders in one term
   hint       check what your server saves before it answers RequestVote (Figure 2)
   rerun      LAB_SEED=0x5eed cargo test raft_3A::re_election";
     assert_eq!(report.to_string(), expected);
+}
+
+#[test]
+fn a_hint_quotes_only_new_evidence_and_after_a_question_in_a_new_sentence() {
+    for (rule, evidence, hint) in [
+        ("locks", "a lock is held", "check locks"),
+        ("locks", "S1 waits", "check locks; the run shows: S1 waits"),
+        ("locks. Is one held?", "S1 waits", "check locks. Is one held? The run shows: S1 waits"),
+    ] {
+        let mut record: labrecord::RunRecord = serde_json::from_value(record()).unwrap();
+        let failure = Failure::liveness("slow").observed("a lock is held\nthe run was stopped");
+        record.report = Some(failure.report(String::new()));
+        record.conclude([Finding::shown(Source::Lock, rule, evidence.to_owned())]);
+        assert_eq!(record.report.as_ref().unwrap().hint, hint);
+    }
 }
 
 #[test]

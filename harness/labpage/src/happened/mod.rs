@@ -37,7 +37,7 @@ use std::collections::VecDeque;
 
 use labrecord::finding::{Finding, Source};
 use labrecord::model::{Mark, Micros, Run, seconds};
-use labrecord::{LOCKS_HINT, Verdict};
+use labrecord::{LOCKS_HINT, Stop, Verdict};
 
 pub use self::attempts::{Answer, Attempt};
 pub use self::content::short;
@@ -277,7 +277,9 @@ pub fn findings(run: &Run) -> Vec<Finding> {
 fn blocking_lock(run: &Run) -> Option<Finding> {
     let verdict = run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Liveness)?;
     let lock = run.blocking_lock.as_ref().filter(|lock| lock.until >= verdict.at)?;
-    Some(Finding::shown(Source::Lock, LOCKS_HINT, lock.text.clone()))
+    let holder = run.waiting.iter().find(|wait| !wait.holds.is_empty() && wait.wants.is_none());
+    let stop = holder.map(|wait| Stop { node: format!("S{}", wait.server), at: verdict.at });
+    Some(Finding { stop, ..Finding::shown(Source::Lock, LOCKS_HINT, lock.text.clone()) })
 }
 
 /// Formats these steps one per line, each with its time. Returns `None` if there are none.

@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use labrecord::finding::{Finding, Source};
-use labrecord::model::{EventKind, Micros, Run};
-use labrecord::words::is_client;
+use labrecord::model::{EventKind, Fate, Micros, Role, Run};
 use labrecord::{Stop, Verdict};
 
-use super::Subject;
-use super::exchange::Exchange;
+use super::{Group, Subject};
 
 /// The maximum time that the tester takes to observe a server's decision. The delay is a few scheduling steps.
 const REACTION: Micros = 100;
@@ -16,8 +14,10 @@ const REACTION: Micros = 100;
 /// The data needed to choose where a debugger should stop. It is collected from a run's recording.
 pub struct Stops {
     at_failure: Option<Stop>,
-    /// The server that the failure is about, or else the one that last heard from the client that it is about.
+    /// The server that the failed check points at, if any.
     pub server: Option<Stop>,
+    /// The words by which a server's collections may know the peers, clients and keys that the failure concerns.
+    pub keys: Vec<String>,
     verdict: Verdict,
     /// The times at which requests and replies reached each node.
     arrivals: BTreeMap<String, Vec<Micros>>,
@@ -34,12 +34,20 @@ impl Stops {
                 arrivals.entry(group.peer(arrival.receiver)).or_default().push(arrival.at);
             }
         }
-        let at_failure = at_failure(&subject);
-        let server = match &at_failure {
-            Some(Stop { node, .. }) if is_client(node) => last_server_of(&subject, node),
-            _ => furthest_behind(&subject).or(at_failure.clone()),
-        };
-        Some(Stops { at_failure, server, verdict: subject.verdict.kind, arrivals })
+        let mut keys = keys_of_clients(&subject);
+        let server = subject.blamed().and_then(|group| {
+            let named = &subject.verdict.subject.servers;
+            let (server, at) = leader(&subject, group).unwrap_or((*named.last()?, subject.end));
+            for &peer in named.iter().filter(|peer| **peer != server) {
+                let last = group.run.calls.iter().rfind(|it| (it.from, it.to) == (server, peer));
+                if last.is_none_or(|call| call.request.fate != Fate::NoPath) {
+                    keys.extend([format!("S{peer}"), peer.to_string()]);
+                }
+            }
+            Some(Stop { node: group.peer(server), at })
+        });
+        let at_failure = at_failure(&subject, server.as_ref());
+        Some(Stops { at_failure, server, keys, verdict: subject.verdict.kind, arrivals })
     }
 
     /// Adds a stop at the failure itself, and moves each stop back to the message that may have caused its step. If the
@@ -63,41 +71,40 @@ impl Stops {
     }
 }
 
-/// Returns a debugger stop at the time of the failure. If the failure concerns a client, the stop is on that client.
-/// Otherwise, it is on the last server that the failure names.
-fn at_failure(subject: &Subject<'_>) -> Option<Stop> {
-    let server = || {
-        let group = subject.groups.iter().find(|group| !group.holders.is_empty())?;
-        let blamed = group.run.verdict.as_ref().and(subject.verdict.subject.servers.last());
-        Some(group.peer(*blamed.or(group.holders.first())?))
-    };
+/// Returns where a debugger stops if no analysis names a step: on the client that the failure concerns, or else on
+/// `server`, or else on any server that is involved.
+fn at_failure(subject: &Subject<'_>, server: Option<&Stop>) -> Option<Stop> {
+    let stop = |node| Stop { node, at: subject.end };
+    let any = subject.groups.iter().find_map(|group| Some(group.peer(*group.holders.first()?)));
     let client = subject.clients.first().map(ToString::to_string);
-    Some(Stop { node: client.or_else(server)?, at: subject.end })
+    client.map(stop).or(server.cloned()).or(any.map(stop))
 }
 
-/// Returns the last server that a request of `client` has reached, at the time of its reply. If there is no reply, the
-/// time is that of the failure.
-fn last_server_of(subject: &Subject<'_>, client: &str) -> Option<Stop> {
-    let exchanges = subject.exchanges();
-    let Exchange { group, call } = exchanges.iter().rfind(|Exchange { group, call }| {
-        group.run.peers[call.from] == client && call.request.arrived.is_some()
-    })?;
-    let at = call.reply.as_ref().map_or(subject.end, |reply| reply.sent.min(subject.end));
-    Some(Stop { node: group.peer(call.to), at })
+/// Returns the keys of the failed operations, and the words of their clients' last requests, such as a client's id.
+fn keys_of_clients(subject: &Subject<'_>) -> Vec<String> {
+    let all = subject.exchanges();
+    let last = |client: &&str| all.iter().rfind(|exchange| exchange.caller() == *client);
+    let texts = subject.clients.iter().filter_map(last).map(|it| it.content(&it.call.request));
+    let words = texts.flat_map(|text| text.split(|c: char| !c.is_alphanumeric()));
+    words.chain(subject.operations.iter().map(|op| &*op.key)).map(str::to_owned).collect()
 }
 
-/// Returns the server that has applied the least, of those that a liveness failure names. Such a failure often names the
-/// leader too, for comparison.
-fn furthest_behind(subject: &Subject<'_>) -> Option<Stop> {
-    let group = subject.blamed().filter(|_| subject.verdict.kind == Verdict::Liveness)?;
-    let applied = |server: &&usize| {
-        let own = subject.events(group.run).filter(|event| event.server == Some(**server));
-        own.rev().find_map(|event| match event.what {
-            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => Some(index),
-            _ => None,
-        })
-    };
-    // Of equal servers, this picks the one that is named last.
-    let server = subject.verdict.subject.servers.iter().rev().min_by_key(applied)?;
-    Some(Stop { node: group.peer(*server), at: subject.end })
+/// If an entry was not applied in time, returns the latest leader, and when it last led. A follower usually lags because
+/// of what its leader believes about it.
+fn leader(subject: &Subject<'_>, group: &Group<'_>) -> Option<(usize, Micros)> {
+    subject.verdict.subject.index.filter(|_| subject.verdict.kind == Verdict::Liveness)?;
+    let (mut terms, mut latest) = (BTreeMap::new(), None);
+    for event in group.run.events.iter().filter(|event| event.at <= subject.end) {
+        let EventKind::State(change) = &event.what else { continue };
+        let (server, term) = (event.server?, terms.entry(event.server).or_insert(0));
+        *term = change.term.unwrap_or(*term);
+        if change.role == Some(Role::Leader) {
+            latest = latest.max(Some((*term, server, subject.end)));
+        } else if let Some((_, leader, until)) = &mut latest
+            && (*leader == server && change.role.is_some())
+        {
+            *until = event.at.saturating_sub(REACTION).min(*until);
+        }
+    }
+    latest.map(|(_, server, until)| (server, until))
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use labrecord::{Seed, Stop, fields};
 use labrt::sim::{self, Backend, Config};
+use labsupervisor::clock::cpu_time;
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker::{self, Link};
 use labworld::World;
@@ -17,49 +18,34 @@ use labworld::fields::Sampler;
 use labworld::report::Attachment;
 
 use crate::output::artefacts;
-use crate::run::{Run, RunOptions, TestCase};
+use crate::run::{RunOptions, TestCase};
 
-/// The limit on the real time of the replay, besides a multiple of the time that the run itself took.
-const TIME_LIMIT: Duration = Duration::from_secs(3);
+/// The limit on the CPU time of the replay, besides a multiple of the time that the run itself took.
+const TIME_LIMIT: Duration = Duration::from_secs(2);
+
+/// How often that limit is checked. A replay that gets under 1 % of such a period is asleep, even on a busy machine.
+const PERIOD: Duration = Duration::from_secs(1);
 
 /// The limit on the CPU time of one step, including its samples.
 const PATIENCE: Duration = Duration::from_millis(250);
 
 /// A replay that has yet to be made.
 pub(crate) struct Sampling {
-    case: TestCase,
-    seed: Seed,
-    options: RunOptions,
-    original: sim::Summary,
-    time_limit: Duration,
-    blamed: Option<Stop>,
-    page: Attachment,
+    pub(super) case: TestCase,
+    pub(super) seed: Seed,
+    pub(super) options: RunOptions,
+    pub(super) original: sim::Summary,
+    /// The real time that the run took.
+    pub(super) wall: Duration,
+    pub(super) blamed: Option<Stop>,
+    /// The keys of the items that the failure concerns.
+    pub(super) keys: Vec<String>,
+    pub(super) page: Attachment,
     /// Whether the solution is a Raft without a usable view.
-    lacks_view: bool,
+    pub(super) lacks_view: bool,
 }
 
 impl Sampling {
-    pub(super) fn new(
-        case: &TestCase,
-        seed: Seed,
-        options: &RunOptions,
-        run: &Run,
-        blamed: Option<Stop>,
-        lacks_view: bool,
-        page: &Attachment,
-    ) -> Sampling {
-        Sampling {
-            case: case.clone(),
-            seed,
-            options: options.clone(),
-            original: run.report.clone(),
-            time_limit: TIME_LIMIT + 4 * run.wall,
-            blamed,
-            page: page.clone(),
-            lacks_view,
-        }
-    }
-
     /// Replays the run. If the servers have fields, adds them to the timeline. Sends the failure again, with them or
     /// with the way to get them.
     pub(crate) fn complete(mut self, mut failed: Failed, link: &Link) {
@@ -78,7 +64,7 @@ impl Sampling {
         failed.record.details.fields = if self.lacks_view && !fields::has_state(&fields) {
             Some(fields::NO_STATE.to_owned())
         } else {
-            self.blamed.and_then(|blamed| fields::summary(&fields, &blamed))
+            self.blamed.and_then(|blamed| fields::summary(&fields, &blamed, &self.keys))
         };
         link.send(&Event::Failed(Box::new(failed)));
     }
@@ -110,7 +96,13 @@ impl Sampling {
         // The watchdog limits each step, but not their sum. The thread is left behind if it is late.
         let (sender, ended) = mpsc::channel();
         thread::spawn(move || sender.send(sim::run(config, move || body(None)).report.trace_hash));
-        let trace = ended.recv_timeout(self.time_limit).ok()?;
-        (trace == self.original.trace_hash).then_some(sampler)
+        let limit = cpu_time() + TIME_LIMIT + 4 * self.wall;
+        loop {
+            let awake = cpu_time() + PERIOD / 100..limit;
+            match ended.recv_timeout(PERIOD) {
+                Err(mpsc::RecvTimeoutError::Timeout) if awake.contains(&cpu_time()) => {}
+                trace => return (trace == Ok(self.original.trace_hash)).then_some(sampler),
+            }
+        }
     }
 }

@@ -234,9 +234,7 @@ impl TestCase {
         // Suggest where to stop in a debugger only for lab tests, because only the labs have `cargo debug`.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
         let stops = can_stop.then(|| Stops::of(&recording)).flatten();
-        let suspect = stops.as_ref().and_then(|stops| stops.server.clone());
-        let has_fields = can_stop
-            && (recording.is_raft() || recording.groups.iter().any(|group| group.run.is_raft()));
+        let has_fields = recording.is_raft() || recording.groups.iter().any(|it| it.run.is_raft());
         let lacks_view = self.test.solution == ["raft"]
             && view::USED.get() != Some(&ViewUse::Nothing)
             && recording.gaps.iter().any(|gap| gap == labrecord::raft::NO_VIEW);
@@ -260,7 +258,7 @@ impl TestCase {
         if !run.is_vacuous {
             findings.extend(analysis.findings());
         }
-        match stops {
+        match &stops {
             Some(stops) => stops.place(&mut findings),
             None => findings.iter_mut().for_each(|found| found.stop = None),
         }
@@ -278,9 +276,17 @@ impl TestCase {
         // Use a different name for a replay's timeline, so that it does not overwrite the original failure's.
         let ending = if options.settings.replay.is_some() { "replay.html" } else { "html" };
         let page = Attachment { what: "timeline", ending, text };
-        let blamed = record.blamed_server().or(suspect);
-        let sampling =
-            has_fields.then(|| Sampling::new(self, seed, options, run, blamed, lacks_view, &page));
+        let sampling = stops.filter(|_| has_fields).map(|Stops { server, keys, .. }| Sampling {
+            case: self.clone(),
+            seed,
+            options: options.clone(),
+            original: run.report.clone(),
+            wall: run.wall,
+            blamed: record.blamed_server(server),
+            keys,
+            page: page.clone(),
+            lacks_view,
+        });
         Some((page, sampling))
     }
 }
