@@ -519,6 +519,7 @@ impl Applied {
         }
         let why = match labgob::from_bytes::<(LogIndex, Vec<Bytes>)>(bytes) {
             Ok(_) => "its contents differ from what was applied",
+            Err(_) if bytes.is_empty() => "it is empty",
             Err(_) => "it cannot be decoded",
         };
         Err(bad_snapshot(server, why, now))
