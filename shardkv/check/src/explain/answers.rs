@@ -101,12 +101,8 @@ pub(crate) fn violation(
     let mut lines = vec![failure.observed.clone()];
     let involved = mistake.witness.into_iter().chain([mistake.culprit]).map(|id| &history[id]);
     let visits = involved.filter(|operation| operation.returned.is_some()).map(visit_of);
-    let sources: Vec<_> = visits
-        .map(|visit| match journal.answered_by(&visit) {
-            Some(group) => format!("{}'s last reply came from {group}.", visit.client),
-            None => format!("{} got no reply from any group.", visit.client),
-        })
-        .collect();
+    let source = |visit: Visit| format!("{} returned {}.", visit.client, ending(journal, &visit));
+    let sources: Vec<_> = visits.map(source).collect();
     lines.push(sources.join(" "));
     let end = visit_of(&history[mistake.culprit]).to;
     lines.push(whereabouts(journal, key, end));
