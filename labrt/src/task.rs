@@ -203,14 +203,23 @@ pub(crate) fn suspend_unless_killed(begin: impl FnOnce(&mut Kernel) -> bool) {
 /// Marks an operation at which the schedule may preempt the running task.
 #[track_caller]
 pub(crate) fn preemption_point() {
+    preemption_point_at(StallPlace::Before(Location::caller()));
+}
+
+/// Like [`preemption_point`], with the place at which a stall is reported.
+#[inline]
+#[track_caller]
+pub(crate) fn preemption_point_at(place: StallPlace) {
     match mode() {
         Mode::Real => return real::checkpoint(),
         Mode::Observing => observe::abort(ObserveError::SideEffect),
         Mode::Simulated | Mode::Outside => {}
     }
     let location = Location::caller();
-    if let Some(interruption) = kernel::with(|kernel| kernel.interruption(location)) {
-        interrupt(interruption);
+    match kernel::with(|kernel| kernel.interruption(location)) {
+        Some(Interruption::Stall(micros)) => stall::offer(micros, Some(place), None),
+        Some(interruption) => interrupt(interruption),
+        None => {}
     }
 }
 

@@ -121,7 +121,7 @@ where
         send.send(before_end(f()));
     });
     task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
-    task::preemption_point();
+    task::preemption_point_at(StallPlace::After(at));
     handle
 }
 

@@ -461,6 +461,34 @@ fn the_stall_is_in_the_report_and_the_replay_file() {
     assert!(!passes && replayed.contains(TWICE) && replayed.contains(STALL), "{replayed}");
 }
 
+#[test]
+#[ignore = "it fails on purpose"]
+fn overtaken_by_its_child() {
+    scenario("overtaken").run(|world| {
+        start(world, 1, |_, _| {
+            thread::spawn(|| {
+                for _ in 0..1000 {
+                    let before = Instant::now();
+                    let child = thread::spawn(Instant::now);
+                    let after = Instant::now();
+                    let began = child.join().expect("it cannot panic");
+                    let soon = Duration::from_micros(20);
+                    assert!(began > before + soon || after < began + soon, "it was overtaken");
+                }
+            });
+            Service::new()
+        });
+        world.sleep(Duration::from_secs(1));
+    });
+}
+
+#[test]
+fn a_stall_at_a_spawn_is_placed_in_the_users_code() {
+    let (_, report) = run("overtaken_by_its_child", &[]);
+    assert!(report.contains("it was overtaken") && report.contains("µs after raftlab"), "{report}");
+    assert!(!report.contains("labrt/src"), "{report}");
+}
+
 /// Before version 4, `fault all` did not include stalls.
 #[test]
 fn a_replay_file_of_an_earlier_release_has_no_stalls() {

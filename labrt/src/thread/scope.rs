@@ -147,7 +147,7 @@ impl<'scope> Scope<'scope, '_> {
                 kernel::with(|kernel| kernel.bind_new_task(nodes, *owned, scopes));
             }
         }
-        task::preemption_point();
+        task::preemption_point_at(stall::StallPlace::After(Location::caller()));
         ScopedJoinHandle(handle, PhantomData)
     }
 }
