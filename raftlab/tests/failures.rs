@@ -61,9 +61,9 @@ fn rarely() {
 }
 
 #[test]
-fn a_failure_after_the_tenth_seed_names_the_opt_out() {
+fn a_failure_after_the_tenth_seed_says_so() {
     let (passes, report) = run("rarely", &[]);
-    assert!(!passes && report.contains("`default_runs(10)`"), "{report}");
+    assert!(!passes && report.contains("the first ten seeds pass"), "{report}");
     assert!(run("rarely", &[("LAB_RUNS", "10")]).0);
 }
 

@@ -1,4 +1,4 @@
-//! By default, a scenario finds a send before a save, and a missing directory sync. The report names the opt-out.
+//! By default, a scenario finds a send before a save, and a missing directory sync. The report says what was lost.
 
 mod common;
 
@@ -137,12 +137,13 @@ fn syncs_no_directory() {
 }
 
 #[test]
-fn a_failure_names_its_opt_out_and_only_that() {
-    let (after_saves, ext4) = ("`crash_after_saves`", "`Volume::assume_ext4_directories()`");
-    let (_, report) = run("sends_first", &[]);
-    assert!(report.contains(after_saves) && !report.contains(ext4), "{report}");
-    let (_, report) = run("syncs_no_directory", &[]);
-    assert!(report.contains(ext4) && !report.contains(after_saves), "{report}");
+fn a_failure_says_what_was_lost_and_offers_no_opt_out() {
+    let (save, name) = ("crashed just before a save", "a power loss undid");
+    for (test, lost, kept) in [("sends_first", save, name), ("syncs_no_directory", name, save)] {
+        let (_, report) = run(test, &[]);
+        assert!(report.contains(lost) && !report.contains(kept), "{report}");
+        assert!(!report.contains("crash_after_saves") && !report.contains("ext4"), "{report}");
+    }
 
     scenario("after saves").run(|world| announce(world, false, Group::crash_after_saves));
     scenario("ext4").run(|world| {

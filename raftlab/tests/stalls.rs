@@ -453,7 +453,7 @@ fn the_stall_is_in_the_report_and_the_replay_file() {
     let (_, report) = run("racy", &[("LAB_SHRINK", "60")]);
     assert!(report.contains(STALL) && report.contains("tests/stalls.rs:"), "{report}");
     assert!(
-        report.contains("timing is involved") && report.contains("`without_stalls()`"),
+        report.contains("timing is involved") && !report.contains("without_stalls"),
         "{report}"
     );
     let replay = word_after(&report, "LAB_REPLAY=");

@@ -44,7 +44,7 @@ pub use self::history::History;
 use crate::net::{Peer, Service};
 
 const LOST_NAME: &str = "a power loss undid a creation, rename or removal, which is durable only once its directory is \
-    synced. If your code may rely on ext4's behaviour, call `Volume::assume_ext4_directories()` in the scenario";
+    synced";
 
 /// Creates a test with the given title.
 ///

@@ -34,9 +34,8 @@ const POISONED: &str = "a task may have stalled with this std lock in a call tha
     send. A crash or the end of a run, even of an earlier one, then poisons the lock. Use raftlab's locks, or call \
     `stall_only_at_switches()` on the scenario";
 
-const NEEDS_STALLS: &str = "timing is involved: this run passes if no task stalls. That points to a race, \
-    unless the scenario relies on exact times or order. In that case, call `without_stalls()` on it, or \
-    `stall_only_at_switches()` to keep the stalls in calls that can wait";
+const NEEDS_STALLS: &str = "timing is involved: this run passes if no task stalls. Look for a race, or for a \
+    scenario that relies on exact times or order";
 
 /// Makes the record's report describe this run's failure.
 pub(super) fn add_report(record: &mut RunRecord, run: &Run, failure: &Failure, rerun: String) {

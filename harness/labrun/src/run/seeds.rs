@@ -238,7 +238,7 @@ impl TestCase {
             let ends_it = !keep_going || record.verdict == Verdict::Stuck;
             failed |= record.verdict != Verdict::Pass;
             if failed && is_extra {
-                let note = "the first ten seeds pass. More run while they are cheap, unless you call `default_runs(10)`";
+                let note = "the first ten seeds pass, but more run while they are cheap";
                 eprintln!("{}", labelled_line("note", note));
             }
             if failed && ends_it {

@@ -26,7 +26,7 @@ use crate::token::{Hold, Token};
 use crate::{World, fault, task};
 
 const LOST_SAVE: &str = "a server crashed just before a save, so the save was lost, but not the messages that it had \
-    already sent. To crash servers only after their saves, use `crash_after_saves` instead of `crash_at_saves`";
+    already sent";
 
 /// While this guard exists, servers are crashed at critical moments. See [`Group::crash_after_replies_to`] and
 /// [`Group::crash_at_saves`].
