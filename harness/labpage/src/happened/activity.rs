@@ -101,13 +101,16 @@ pub(super) fn blocked(run: &Run) -> Option<Finding> {
     for group in &subject.groups {
         for (event, text) in group.logged(BLOCKED).filter(|(it, _)| !is_known || it.task.is_some())
         {
-            waits.push((event.at, group.peer(event.server?), text));
+            waits.push((event.at, group.peer(event.server?), text, event.task.is_some()));
         }
     }
     waits.sort_by_key(|(at, ..)| *at);
-    let (at, node, _) = waits.first()?.clone();
-    waits.sort_by_key(|(_, other, _)| *other != node);
-    let lines = waits.iter().take(most).map(|(_, node, text)| format!("on {node}, {text}"));
+    let (at, node, ..) = waits.first()?.clone();
+    // A deadlock with the service is complete within its server.
+    let is_local = waits.iter().any(|(_, other, _, is_service)| *other == node && *is_service);
+    waits.retain(|(_, other, ..)| *other == node || !is_local);
+    waits.sort_by_key(|(_, other, ..)| *other != node);
+    let lines = waits.iter().take(most).map(|(_, node, text, _)| format!("on {node}, {text}"));
     Some(Finding::shown(Source::Lock, hint, lines.collect::<Vec<_>>().join("\n")).on(node, at))
 }
 
