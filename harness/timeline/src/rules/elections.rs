@@ -18,6 +18,8 @@ const LED: Micros = 1_000_000;
 pub(super) struct Elections {
     /// For each term and candidate, the servers that were seen to vote for that candidate.
     voters: BTreeMap<(Term, ServerId), BTreeSet<ServerId>>,
+    /// For each term and server, the first vote that it granted or campaigned with, in any incarnation.
+    announced: BTreeMap<(Term, ServerId), ServerId>,
 }
 
 impl Elections {
@@ -30,6 +32,31 @@ impl Elections {
             check_only_leader(context, &context.past.leaders, new.term());
             self.check_majority(context);
             check_leader_is_complete(context);
+        }
+    }
+
+    /// Checks the term and the vote in an outgoing message.
+    pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
+        if message.way == Way::ReplyLeaves && message.method != Method::Other {
+            check_term_of_reply(context, message);
+            check_granted_vote(context, message);
+            check_refused_vote(context, message);
+        }
+        // Only announced votes count, because a crash may erase a vote that nobody has heard of.
+        let (candidate, act) = match (message.method, message.way, message.reply.granted) {
+            (Method::Vote, Way::RequestLeaves, _) => (message.server, Act::Campaign),
+            (Method::Vote, Way::ReplyLeaves, Some(true)) => (message.other, Act::Vote),
+            _ => return,
+        };
+        let (server, memory) = (context.server, context.memory());
+        // With an extension, this may be a pre-vote, which is never in the server's memory.
+        let is_plain = context.past.is_understood && context.run.extensions.is_empty();
+        let is_cast = message.request.term == Some(memory.term) && memory.vote() == Some(candidate);
+        let Some(term) = message.request.term().filter(|_| is_plain || is_cast) else { return };
+        let first = *self.announced.entry((term, server)).or_insert(candidate);
+        if first != candidate {
+            let text = format!("{server} votes for {candidate} in {term}, but voted for {first}");
+            context.report(Rule::OneVote, act, text).term(term);
         }
     }
 
@@ -97,15 +124,6 @@ impl Elections {
                 context.report(Rule::BetterLog, Act::Vote, text);
             }
         }
-    }
-}
-
-/// Checks the term and the vote in an outgoing reply.
-pub(super) fn check_reply(context: &mut Context, message: &Message) {
-    if message.way == Way::ReplyLeaves && message.method != Method::Other {
-        check_term_of_reply(context, message);
-        check_granted_vote(context, message);
-        check_refused_vote(context, message);
     }
 }
 

@@ -200,7 +200,7 @@ impl Rules {
         }
         self.timers.entry(message.server).or_default().on_message(context, message);
         if context.has_view() {
-            elections::check_reply(context, message);
+            self.elections.on_message(context, message);
             logs::check_reply(context, message);
             self.persistence.on_message(context, message);
         } else if let Some(without_view) = &mut self.without_view {
