@@ -54,6 +54,15 @@ pub fn relocated(
 ///
 /// This uses no Markdown parser, which `make learn` would have to compile first.
 pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String {
+    with_links_or(text, change, |words, _| words.to_owned())
+}
+
+/// Like [`with_links`], but `plain` makes the text that replaces a link, from its words and its target.
+pub fn with_links_or(
+    text: &str,
+    change: impl Fn(&str) -> Option<String>,
+    plain: impl Fn(&str, &str) -> String,
+) -> String {
     let mut kept = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("](")
@@ -64,7 +73,7 @@ pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String
         let changed = if is_local { change(file) } else { Some(file.to_owned()) };
         match (changed, split_at_link(before)) {
             (Some(file), _) => kept.extend([before, "](", &file, anchor, ")"]),
-            (None, Some((before, words))) => kept.extend([before, words]),
+            (None, Some((before, words))) => kept.extend([before, &plain(words, target)]),
             (None, None) => kept.extend([before, "](", target, ")"]),
         }
         rest = after;

@@ -56,12 +56,17 @@ fn sources(files: &Files, labs: &Labs, language: &str) -> Files {
         let Some(name) = place(path).strip_prefix(&folder).map(str::to_owned) else { continue };
         let mut contents = links::relocated(path, contents.clone(), files, place);
         if has_extension(path, "md") {
-            // The built book is published without the repository, so a link to any other file there becomes plain text.
-            let page = links::with_links(&String::from_utf8_lossy(&contents), |file| {
+            // The built book is published without the repository, so a link to any other file there becomes its path.
+            let keep = |file: &str| {
                 let target = links::resolved(&place(path), file);
                 (target.starts_with(&folder) || !files.contains_key(&target))
                     .then(|| file.to_owned())
-            });
+            };
+            let name = |words: &str, link: &str| match links::resolved(&place(path), link) {
+                target if target.starts_with(words.trim_matches('`')) => format!("`{target}`"),
+                target => format!("{words} (`{target}`)"),
+            };
+            let page = links::with_links_or(&String::from_utf8_lossy(&contents), keep, name);
             contents = with_inline_figures(&page).into_bytes();
         }
         sources.insert(name, contents);
@@ -110,10 +115,10 @@ mod tests {
     }
 
     #[test]
-    fn a_link_that_leaves_the_book_becomes_text() {
-        let page = "[a](../../../grade/CLASS.md#groups) [b](a.md) [c](typo.md)\n";
-        let workspace = files([("book/en/src/a.md", page), ("grade/CLASS.md", "")]);
-        let expected = files([("src/a.md", "a [b](a.md) [c](typo.md)\n")]);
+    fn a_link_that_leaves_the_book_keeps_its_path() {
+        let page = "[a](../../../b/C.md#d) [`b/C.md`](../../../b/C.md) [e](a.md) [f](typo.md)\n";
+        let workspace = files([("book/en/src/a.md", page), ("b/C.md", "")]);
+        let expected = files([("src/a.md", "a (`b/C.md#d`) `b/C.md` [e](a.md) [f](typo.md)\n")]);
         assert_eq!(sources(&workspace, &Labs::default(), "en"), expected);
     }
 }
