@@ -103,7 +103,8 @@ function drawLink({ link, calls }, from, to, { isolated, servers }) {
       const dot = shape("circle", { r: 4, fill: `var(--${callColour(method)})`, "pointer-events": "none" });
       dot.animate([end(1), end(2)], 300).onfinish = () => dot.remove();
     }
-    return begun > ended ? [`S${from} → S${to}: ${begun - ended} ${method}`] : [];
+    // The proxy holds a call until its receiver answers, even if the caller has died.
+    return begun > ended && servers[from].addresses ? [`S${from} → S${to}: ${begun - ended} ${method}`] : [];
   });
 }
 

@@ -161,6 +161,17 @@ try {
   raftd.kill("SIGCONT");
   leader = await leaderBut();
 
+  // The calls of a killed leader are no longer listed, although a paused follower has not answered them.
+  const slow = (Number(leader) + 1) % 3;
+  await button(`pause/${slow}`).click();
+  await tab.locator("#flight", { hasText: `S${leader} → S${slow}` }).waitFor();
+  await button(`kill/${leader}`).click();
+  await role(leader, "down");
+  assert.ok(!(await tab.textContent("#flight")).includes(`S${leader} →`));
+  for (const action of [`resume/${slow}`, `restart/${leader}`]) await button(action).click();
+  await tab.locator("[data-role=follower] th").nth(1).waitFor();
+  leader = await leaderBut();
+
   // Stop the cluster while a write and some calls are in flight.
   const follower = (Number(leader) + 1) % 3;
   await button(`pause/${follower}`).click();
