@@ -17,6 +17,30 @@
     if (bar) {
         bar.prepend(link);
     }
+
+    // The headings differ in their words, but not in their number, so a section is passed on by its position.
+    const headings = [...document.querySelectorAll("main :is(h1, h2, h3, h4)[id]")];
+    link.addEventListener("click", () => {
+        const target = headings.findIndex((heading) => heading.matches(":target"));
+        const top = (heading) => heading.getBoundingClientRect().top;
+        const isOnScreen = target >= 0 && top(headings[target]) >= 0 && top(headings[target]) < innerHeight;
+        const section = isOnScreen ? target : headings.findLastIndex((heading) => top(heading) < innerHeight / 3);
+        link.hash = section > 0 ? `section-${section}` : "";
+    });
+    const heading = headings[location.hash.match(/^#section-(\d+)$/)?.[1]];
+    if (heading) {
+        location.replace(`#${heading.id}`);
+    }
+})();
+
+// A long name, such as a test's, would push a table's last columns out of sight. Let it wrap between its words.
+(function wrapNames() {
+    for (const code of document.querySelectorAll("td code")) {
+        if (code.textContent.length > 20) {
+            const words = code.textContent.split(/(?<=_|::|\/)/);
+            code.replaceChildren(...words.flatMap((word) => [word, document.createElement("wbr")]));
+        }
+    }
 })();
 
 // mdBook's search finds words, and cuts text into words at spaces, which Chinese does not have.

@@ -111,7 +111,8 @@ impl Svg {
     }
 
     pub(super) fn pale(&mut self, draw: impl FnOnce(&mut Svg)) {
-        self.body.push_str("<g opacity=\".6\">\n");
+        // The frames fade more than the text, which must stay readable.
+        self.body.push_str("<g opacity=\".8\" stroke-opacity=\".5\">\n");
         draw(self);
         self.body.push_str("</g>\n");
     }
