@@ -44,8 +44,8 @@ class Comparison {
 
   /// Lists a run's violations. The one that could have caused its failure comes first, and the rest are folded away.
   violations(app, lanes) {
-    const { findings, mistake } = app.storyOf(lanes.recording);
-    if (!findings.length) return [lanes.recording.isRaft ? "none found" : "no rules are checked"];
+    const { findings, mistake, is_checked } = app.storyOf(lanes.recording);
+    if (!findings.length) return [lanes.recording.isRaft && is_checked ? "none found" : "no rules are checked"];
     const first = findings.find(({ at, text }) => at === mistake?.at && text === mistake.text) ?? findings[0];
     const rest = findings.filter((finding) => finding !== first).map((finding) => make("div", "", this.linkTo(app, lanes, finding)));
     const more = rest.length ? [make("details", "", make("summary", "", `${rest.length} more`), ...rest)] : [];

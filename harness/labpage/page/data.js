@@ -82,7 +82,12 @@ class Recording {
     this.outages = this.collectOutages();
     this.activity = this.collectActivity();
     this.culprit = run.operations.find((op) => op.mark === "culprit");
-    this.blocked = run.verdict?.kind === "deadlock" ? waitingTasks(run).filter((task) => task.holds.length) : [];
+    this.waiting = run.verdict ? waitingTasks(run) : [];
+    this.blocked = blockingTasks(run, this.waiting);
+    this.fields = indexFields(run);
+    // Of a long run, only the faults and the end are recorded.
+    this.begins = run.gaps.some((gap) => gap.startsWith("This run is long")) ? this.messages[0]?.sent ?? this.end : 0;
+    this.byServer = [...Array(run.servers)].map(() => ({}));
     this.samples = (run.risk?.samples ?? []).filter((sample) => sample.runs > 0);
     this.jumps = run.risk?.jumps ?? [];
     this.keys = [...new Set(run.operations.map((op) => op.key))];
@@ -104,6 +109,24 @@ class Recording {
 
   content(leg) {
     return leg && leg.content !== undefined ? this.run.contents[leg.content] : undefined;
+  }
+
+  sentBy(server) {
+    return (this.byServer[server].sent ??= this.messages.filter((m) => m.from === server));
+  }
+
+  /// Returns the arrivals of requests and of their copies at a server, in order.
+  requestsTo(server) {
+    return (this.byServer[server].requests ??= this.messages.filter((m) => m.to === server && !m.reply)
+      .flatMap(({ from, arrived, copies }) => (arrived === undefined ? copies : [arrived, ...copies]).map((at) => ({ from, at })))
+      .sort((a, b) => a.at - b.at));
+  }
+
+  /// Returns the times at which a server logged, saved or changed a field, in order.
+  activeTimes(server) {
+    const { lines, saves } = this.states.tracks[server];
+    const changes = () => this.fields.flatMap((field) => (field.server === server && !field.isOfService ? field.changes : []));
+    return (this.byServer[server].active ??= Float64Array.from(lines.concat(saves, changes()), ({ at }) => at).sort());
   }
 
   /// Returns all requests and replies as one list, ordered by when they were sent.
@@ -163,12 +186,12 @@ class Recording {
 
   /// Returns the times that must not be folded away.
   busyTimes() {
-    const busy = this.moments.filter((m) => !m.message?.beat && m.kind !== "check").map((m) => m.at);
+    const busy = this.moments.filter((m) => !m.message?.beat && m.kind !== "check" && !m.field).map((m) => m.at);
     return busy.concat(this.jumps.map((jump) => jump.from), this.run.checks.filter((check) => !check.ok).map((check) => check.to));
   }
 
   outageAt(t) {
-    return this.outages.find(({ from, to }) => from <= t && t <= to);
+    return this.outages.find(({ from, to }) => from <= t && (t < to || to === this.end));
   }
 
   /// Returns the span of a track at a time, if there is one.
@@ -238,7 +261,7 @@ function describe(event) {
   if (what === "refused") return "refuses a command, although it leads";
   if (what.state) return describeChange(what.state);
   if (what.applied) return `applies T${what.applied.term}:i${what.applied.index} ${what.applied.command}`;
-  if (what.closed) return `holds its lock until ${seconds(what.closed.until)}`;
+  if (what.closed) return `cannot be read until ${seconds(what.closed.until)}, because its lock is held`;
   if (what.installed) return `delivers a snapshot up to T${what.installed.term}:i${what.installed.index} to its service`;
   if (what.snapshot) return `is given a snapshot up to i${what.snapshot.index} by its service`;
   if (what.command) return `accepts ${what.command.command} as T${what.command.term}:i${what.command.index}`;
@@ -266,6 +289,7 @@ function describeChange(change) {
   if (change.commit !== undefined) parts.push(`commit i${change.commit}`);
   if (change.applied !== undefined) parts.push(`applied i${change.applied}`);
   if (!parts.length && change.followers) {
+    if (!change.followers.length) return "has no followers";
     parts.push("match " + change.followers.map(([s, next, match]) => `S${s}:${match}`).join(" "));
   }
   return parts.join(", ") || "knows no leader";

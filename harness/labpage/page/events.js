@@ -2,17 +2,34 @@
 // The list of events, and the search.
 
 /* global $, describeLeg, link, make, number, partition, seconds */
-/* exported drawEvents, goMatch, momentRow, showRow */
+/* exported drawEvents, goMatch, matcher, momentRow, plain, showRow */
 
 /** How many events are listed before the cursor, and after it. */
 const AROUND = { events: 25, matches: 100 };
 
 /**
- * The page prints a field as `term 3`, `term: 3` or `term:3`, depending on its room. A search ignores that difference.
+ * The page prints a field as `term 3`, `term: 3` or `term = 3`, depending on its room. A search ignores that difference.
  * @param {string} text
  */
 function plain(text) {
-  return text.toLowerCase().replace(/[\s{}":,;]+/g, " ");
+  return text.toLowerCase().replace(/[\s{}":,;=]+/g, " ");
+}
+
+/**
+ * Returns a test for whether a `plain` text has all words of a query, in any order.
+ * @param {string} query
+ */
+function matcher(query) {
+  /** @type {string[]} */
+  const terms = [];
+  for (const word of query.split(/\s+/).map((word) => plain(word).trim()).filter(Boolean)) {
+    // A bare value belongs to the name before it. Nearly every message has some 3, or some `false`.
+    terms.push(terms.length && /^(\d+|true|false)$/.test(word) ? `${terms.pop()} ${word}` : word);
+  }
+  // T1 is not T12, but a time may lack its last digits.
+  const patterns = terms.map((term) => new RegExp(
+    `${/^\d/.test(term) ? "(?<!\\d)" : ""}${term.replace(/[^\w ]/g, "\\$&")}${/(?<![\d.])\d+$/.test(term) ? "(?!\\d)" : ""}`));
+  return (/** @type {string} */ text) => patterns.every((pattern) => pattern.test(text));
 }
 
 /**
@@ -61,8 +78,8 @@ let lastSearch = { query: "", found: [] };
  */
 function search({ recording, query }) {
   if (query !== lastSearch.query) {
-    const wanted = plain(query).trim();
-    const similar = recording.moments.filter((m) => (m.searchable ??= plain(printed(m))).includes(wanted));
+    const isWanted = matcher(query);
+    const similar = recording.moments.filter((m) => isWanted((m.searchable ??= plain(printed(m)))));
     lastSearch = { query, found: similar.filter((m) => hasQuotations(m, query)) };
   }
   return lastSearch.found;

@@ -1,14 +1,38 @@
 // @ts-check
 // The panel with the servers' own fields, as their `Debug` prints them.
 
-/* global $, link, make, partition, seconds */
-/* exported drawFields */
+/* global $, link, make, matcher, partition, plain, seconds */
+/* exported describeField, drawFields, indexFields */
 
 /** @typedef {{ after: number, at: number, term: number | null, value: string | null }} FieldChange */
-/** @typedef {{ node: string, name: string, changes: FieldChange[] }} Field */
+
+/**
+ * @typedef {object} Field
+ * @property {string} node
+ * @property {number} server
+ * @property {string} name
+ * @property {boolean} isOfService
+ * @property {FieldChange[]} changes
+ * @property {number} [until] The time after which it could not be read again.
+ */
 
 /** The number of earlier and of later changes that are listed for the chosen field. */
 const NEARBY_CHANGES = 3;
+
+/**
+ * Returns the fields of a run's servers.
+ * @param {{fields?: Field[], peers: string[], servers: number}} run
+ * @returns {Field[]}
+ */
+function indexFields({ fields = [], peers, servers }) {
+  const end = fields.reduce((latest, { changes }) => Math.max(latest, changes.at(-1)?.at ?? 0), 0);
+  return fields.filter(({ node }) => peers.slice(0, servers).includes(node)).map((field) => {
+    const server = peers.indexOf(field.node), last = field.changes.at(-1);
+    // A field that could not be read at the end of the run is recorded as gone. Its last value is more useful.
+    const unread = last?.value === null && last.after < last.at && last.at === end && { changes: field.changes.slice(0, -1), until: last.after };
+    return { ...field, server, isOfService: /^service\b/.test(field.name), ...unread };
+  });
+}
 
 /**
  * Returns a field's latest change at a time, the changes around it, and its position among them.
@@ -20,9 +44,43 @@ function fieldAt({ changes }, t) {
   return { n, previous: changes[n - 1], latest: changes[n], next: changes[n + 1] };
 }
 
+/**
+ * Describes a field's change.
+ * @param {Field} field
+ * @param {number} at
+ */
+function describeField(field, at) {
+  const { after, value } = fieldAt(field, at).latest;
+  return `${field.name} ${value === null ? "is gone" : `= ${value}`}${at - after < 1000 ? "" : ` (changed after ${seconds(after)})`}`;
+}
+
+/**
+ * Returns the time until which some fields are known, from `t` on. Samples of a large state are skipped, and a lock can
+ * hide it. In such a gap, even a field without a recorded change may have changed and changed back.
+ * @param {Field[]} fields
+ * @param {number} t
+ */
+function sampledUntil(fields, t) {
+  return fields.reduce((until, field) => Math.min(until, fieldAt(field, t).next?.after ?? field.until ?? Infinity), Infinity);
+}
+
 /** @param {Field} field */
 function isConstant({ changes }) {
   return changes.every(({ value }) => value === null || value === changes[0].value);
+}
+
+/**
+ * Returns a test for whether the report names a field, as `matchIndex` names `followers[S2].match_index`, or names the
+ * key under which a service has it.
+ * @param {App} app
+ */
+function namedByReport({ recording: { run, culprit } }) {
+  const letters = (/** @type {string} */ name) => name.toLowerCase().replaceAll("_", "");
+  const text = `${run.verdict?.observed} ${run.verdict?.hint}`;
+  // Single words, such as `term` and `log`, are in every report.
+  const names = new Set(text.match(/\b[a-z]+(?:[A-Z_][a-z]+)+\b/g)?.map(letters));
+  const key = culprit && `[${JSON.stringify(culprit.key)}]`;
+  return (/** @type {Field} */ { name }) => name.split(/\W+/).some((part) => names.has(letters(part))) || (!!key && name.includes(key));
 }
 
 /**
@@ -34,23 +92,43 @@ function dateOfChange({ after, at, term }) {
   return `${at - after < 1000 ? "" : truncated(after).replace(" s", "-")}${truncated(at)}${term === null ? "" : ` T${term}`}`;
 }
 
+/** @type {{id: string, top: number}} The row that was clicked, and its place in the window. The next frame keeps it there. */
+let clickedRow;
+
+/** @type {(field: Field) => string} */
+const idOfRow = ({ node, name }) => `${node} ${name}`;
+
+/** @type {(id: string) => HTMLElement} */
+const rowWithId = (id) => $("fields").querySelector(`[data-field="${CSS.escape(id)}"]`);
+
 /**
- * Returns a link that moves the cursor to a change, and chooses its field. `role` lets it keep the keyboard's focus.
+ * Returns a link in a field's rows. `role` lets it keep the keyboard's focus.
+ * @param {Field} field
+ * @param {string} text
+ * @param {string} role
+ * @param {() => void} follow
+ */
+function fieldLink(field, text, role, follow) {
+  const id = idOfRow(field);
+  const a = link(text, () => {
+    clickedRow = { id, top: rowWithId(id).getBoundingClientRect().top };
+    follow();
+  });
+  a.dataset.focus = `${id} ${role}`;
+  return a;
+}
+
+/**
+ * Returns a link that selects a change.
  * @param {App} app
- * @param {number} server
  * @param {Field} field
  * @param {FieldChange} change
  * @param {string} text
  * @param {string} role
  */
-function linkToChange(app, server, field, change, text, role) {
-  if (!change) return make("span", "hint", text);
-  const a = link(text, () => {
-    app.field = field.name;
-    app.goTime(change.at);
-    app.choose(server);
-  });
-  a.dataset.focus = `${field.node} ${field.name} ${role}`;
+function linkToChange(app, field, change, text, role) {
+  if (!change) return make("span", "none", text);
+  const a = fieldLink(field, text, role, () => app.stop(app.recording.moments.findLast((m) => m.field === field && m.at === change.at)));
   a.setAttribute("aria-label", `${role} change of ${field.name}`);
   return a;
 }
@@ -58,34 +136,36 @@ function linkToChange(app, server, field, change, text, role) {
 /**
  * Returns the rows of a field: its value at the cursor and, if it is chosen, the changes around that.
  * @param {App} app
- * @param {number} server
  * @param {Field} field
+ * @param {boolean} isNamed
+ * @param {number} sampled See `sampledUntil`.
  */
-function fieldRows(app, server, field) {
+function fieldRows(app, field, isNamed, sampled) {
   const { n, previous, latest, next } = fieldAt(field, app.t);
   const isChosen = field.name === app.field;
-  const value = latest?.value ?? "(none)";
-  if (!isChosen && (!latest?.value || !`${field.name} ${value}`.toLowerCase().includes(app.query.toLowerCase()))) return [];
-
-  const name = link(field.name, () => {
+  const name = fieldLink(field, "", "name", () => {
     app.field = isChosen ? null : field.name;
     app.show();
   });
-  name.dataset.focus = `${field.node} ${field.name}`;
+  // A name wraps between its parts and, only if a part is too long, between that part's words.
+  const words = (/** @type {string} */ part) => part.split(/(?<=_)|(?=\[)/).flatMap((word) => [word, make("wbr")]);
+  name.append(...field.name.split(/(?<=\.)/).map((part) => make("span", "", ...words(part))));
   name.setAttribute("aria-expanded", String(isChosen));
-  // Samples of a large state are skipped, and a lock can hide it.
-  const doubt = next?.after < app.t ? make("div", "hint", `last seen at ${seconds(next.after, 3)}`) : "";
-  const back = linkToChange(app, server, field, latest?.at < app.t ? latest : previous, "◀", "previous");
-  const forward = linkToChange(app, server, field, next, "▶", "next");
-  const rows = [make("tr", "field",
+  const known = Math.max(sampled, latest?.at);
+  const doubt = known < app.t ? make("div", "hint", `last seen at ${seconds(known, 3)}`) : "";
+  const back = linkToChange(app, field, latest?.at < app.t ? latest : previous, "◀", "previous");
+  const forward = linkToChange(app, field, next, "▶", "next");
+  const rows = [make("tr", isNamed ? "field named" : "field",
     make("th", "", name),
-    make("td", latest?.at === app.t ? "changed" : "", value, doubt),
-    make("td", "when", latest ? `${dateOfChange(latest)} ` : "", back, " ", forward))];
-  if (!isChosen || server !== app.server) return rows;
+    make("td", latest?.at === app.t ? "changed" : "", make("div", isChosen ? "" : "clamped", latest?.value ?? "(none)"), doubt),
+    make("td", "when", latest ? dateOfChange(latest) : ""),
+    make("td", "steps", back, forward))];
+  rows[0].dataset.field = idOfRow(field);
+  if (!isChosen || field.server !== app.server) return rows;
 
   for (const change of field.changes.slice(Math.max(0, n - NEARBY_CHANGES), n + NEARBY_CHANGES + 1)) {
-    const date = linkToChange(app, server, field, change, dateOfChange(change), seconds(change.at));
-    rows.push(make("tr", change === latest ? "change" : "change hint", make("td"), make("td", "", change.value ?? "(none)"), make("td", "when", date)));
+    const date = linkToChange(app, field, change, dateOfChange(change), seconds(change.at));
+    rows.push(make("tr", change === latest ? "change" : "change hint", make("td"), make("td", "", make("div", "clamped", change.value ?? "(none)")), make("td", "when", date)));
   }
   return rows;
 }
@@ -95,26 +175,61 @@ function fieldRows(app, server, field) {
  * @param {App} app
  */
 function drawFields(app) {
-  /** @type {{ fields?: Field[], peers: string[] }} */
-  const { fields, peers } = app.recording.run;
+  const { recording } = app;
   const panel = $("fields");
-  if (!fields?.length) {
+  if (!recording.fields.length) {
     const advice = "No fields were recorded. A failed test records what the Debug of your Raft and your service prints, unless it panics, waits, takes too long or prints too much.";
     return panel.replaceChildren(make("p", "hint", advice));
   }
   const focus = panel.contains(document.activeElement) ? document.activeElement.getAttribute("data-focus") : undefined;
   /** @type {number[]} */
   const members = app.group.members;
-  const sections = members.toSorted((a, b) => Number(b === app.server) - Number(a === app.server)).map((server) => {
-    const node = peers[server];
-    // Fields that never change come last.
-    const own = fields.filter((field) => field.node === node).sort((a, b) => Number(isConstant(a)) - Number(isConstant(b)));
-    const rows = own.flatMap((field) => fieldRows(app, server, field));
-    const heading = make("caption", "", `${node}: ${rows.length ? "each value, and its last observed change" : "no fields here"}`);
-    return make("table", "facts fields mono", heading, ...rows);
+  const valueOf = (/** @type {Field} */ field) => fieldAt(field, app.t).latest?.value;
+  // The clicked row stays, even if its field is not chosen any more.
+  const isKept = (/** @type {Field} */ field) => field.name === app.field || idOfRow(field) === clickedRow?.id;
+  const present = recording.fields.filter((field) => members.includes(field.server) && (valueOf(field) || isKept(field)));
+  const isWanted = matcher(app.query), isNamed = namedByReport(app);
+  const found = present.filter((field) => isWanted(plain(`${field.node} ${field.name} ${valueOf(field) ?? ""}`)));
+  // A search for something else must not empty the tab.
+  const listed = found.length ? present.filter((field) => isKept(field) || found.includes(field)) : present;
+  // A service's fields are few, and matter more unless Raft has broken a rule.
+  const blamesRaft = !!recording.story.blamed && recording.story.blamed.rule !== "clients";
+  const rank = (/** @type {Field} */ field) => (isNamed(field) ? 0 : 1 + 2 * Number(field.isOfService === blamesRaft) + Number(isConstant(field)));
+
+  const tables = members.toSorted((a, b) => Number(b === app.server) - Number(a === app.server)).map((server) => {
+    const own = listed.filter((field) => field.server === server).sort((a, b) => rank(a) - rank(b));
+    const lack = present.some((field) => field.server === server) ? "no field matches the search" : "no fields at this moment";
+    const heading = make("caption", "", `${recording.name(server)}: ${own.length ? "each value, and its last observed change" : lack}`);
+    const columns = make("colgroup", "", ...["name", "value", "when", "steps"].map((name) => make("col", name)));
+    // Raft and its service have separate locks.
+    const [ofRaft, ofService] = [false, true].map((layer) => sampledUntil(recording.fields.filter((field) => field.server === server && field.isOfService === layer), app.t));
+    const rows = own.flatMap((field) => fieldRows(app, field, isNamed(field), field.isOfService ? ofService : ofRaft));
+    return make("table", "facts fields mono", heading, columns, ...rows);
   });
-  panel.replaceChildren(...sections);
+  const notes = [
+    app.query.trim() && (found.length ? "Only the fields that match the search are listed (Esc)." : "No field matches the search, so all are listed."),
+    listed.some(isNamed) && "The report names the marked fields.",
+  ];
+  const content = make("div", "", make("p", "hint", notes.filter(Boolean).join(" ")), ...tables);
+  panel.replaceChildren(content);
+
   const focused = [...panel.querySelectorAll("a")].find((a) => a.dataset.focus === focus);
-  if (focused) focused.focus();
-  else panel.querySelector("[aria-expanded=true]")?.scrollIntoView({ block: "nearest" });
+  focused?.focus({ preventScroll: true });
+  if (clickedRow) keepInPlace(panel, content, rowWithId(clickedRow.id), clickedRow.top);
+  else (focused ?? panel.querySelector("[aria-expanded=true]"))?.scrollIntoView({ block: "nearest" });
+  clickedRow = undefined;
+}
+
+/**
+ * Scrolls a row back to its place, after those above it have changed. Adds room if the panel cannot scroll that far.
+ * @param {HTMLElement} panel
+ * @param {HTMLElement} content
+ * @param {HTMLElement} row
+ * @param {number} top
+ */
+function keepInPlace(panel, content, row, top) {
+  const scroll = panel.scrollTop + row.getBoundingClientRect().top - top;
+  content.style.paddingTop = `${Math.max(0, -scroll)}px`;
+  content.style.minHeight = `${scroll + panel.clientHeight}px`;
+  panel.scrollTop = scroll;
 }

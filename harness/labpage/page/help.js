@@ -9,7 +9,7 @@ const HELP = [
   ["j, k", "next, previous step of why"], ["n, p", "next, previous event"],
   ["], [", "next, previous event of the selected server"], ["f, F", "next, previous fault or crash"],
   ["1 … 9", "select S0 … S8"], ["l", "the next jump in the chance of this failure"],
-  ["/", "search"], ["Enter, Shift+Enter", "next, previous match"],
+  ["/", "search events, messages, fields and locks"], ["Enter, Shift+Enter", "next, previous match"],
   ["+, -, 0", "zoom in, out, all"], ["Ctrl+wheel", "zoom at the pointer"],
   ["←, →, drag, Shift+wheel", "move in time"], ["wheel", "scroll the lanes"],
   ["click", "select a message, an event or a step"], ["z", "fold or unfold idle periods"],

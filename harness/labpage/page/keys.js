@@ -64,7 +64,7 @@ function listen(app) {
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => (readColours(), app.show()));
   $("search").addEventListener("input", (event) => {
     app.query = event.target.value;
-    app.openTab("events");
+    if (app.tab !== "fields") app.openTab("events");
     app.show();
   });
   $("search").addEventListener("keydown", (event) => {

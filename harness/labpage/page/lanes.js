@@ -420,7 +420,8 @@ class Lanes {
     const x = 18 + 8 * name.length;
     if (!states.isUp(s, event)) return this.name("down", x, top, { colour: colours.bad });
     if (!states.isDerived(s) && !states.isKnown(s)) return;
-    const state = states.at(s, event);
+    const { state, kind, isOutdated } = sight(app, this.recording, s);
+    if (kind === "none" || isOutdated) return this.name("not seen", x, top);
     this.name({ leader: "● leads", candidate: "◐ asks", follower: "○ follows" }[state.role], x, top, { colour: colours.text });
     if (!hasTwoLines) return;
     const facts = states.isDerived(s) ? "(derived)" : `i${lastOf(state).index} c${state.commit}`;

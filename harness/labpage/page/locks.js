@@ -10,13 +10,26 @@ function waitingTasks(run) {
   return [...tasks.values()].sort((a, b) => b.holds.length - a.holds.length);
 }
 
+/// Returns the tasks that hold a lock, if the run is stuck because of one. If the holder is unknown, returns a waiter.
+function blockingTasks(run, tasks) {
+  const holders = tasks.filter((task) => task.holds.length), { kind, at } = run.verdict ?? {};
+  if (kind === "deadlock") return holders;
+  const isStillBlocked = [run, ...(run.groups ?? []).map((group) => group.run)].some((part) => part.blocking_lock?.until >= at);
+  if (!isStillBlocked || (kind !== "liveness" && kind !== "budget")) return [];
+  const wanted = holders.filter(({ server, holds }) => tasks.some((other) => other.server === server && holds.includes(other.wants)));
+  return wanted.length ? wanted : tasks.filter((task) => task.wants).slice(0, 1);
+}
+
+function describeTask({ server, holds, wants, what, at }, tasks) {
+  const holders = tasks.filter((other) => other.server === server && other.holds.includes(wants)).map((other) => other.task);
+  const wanted = wants ? `the lock taken at ${wants}${holders.length ? `, held by ${holders.join(" or ")}` : ""}` : what;
+  return [...holds.map((line) => `holds the lock taken at ${line}`), `waits at ${at} for ${wanted}`];
+}
+
 function drawLocks({ recording }) {
-  const tasks = waitingTasks(recording.run);
   const list = make("ul", "list");
-  for (const { server, task, count, holds, wants, what, at } of tasks) {
-    const holders = tasks.filter((other) => other.server === server && other.holds.includes(wants)).map((other) => other.task);
-    const wanted = wants ? `the lock taken at ${wants}${holders.length ? `, held by ${holders.join(" or ")}` : ""}` : what;
-    const lines = [...holds.map((line) => `holds the lock taken at ${line}`), `waits at ${at} for ${wanted}`];
+  for (const waiting of recording.waiting) {
+    const { server, task, count, holds } = waiting, lines = describeTask(waiting, recording.waiting);
     const name = make("span", "who", `${recording.name(server)} ${task}${count > 1 ? ` ×${count}` : ""}`);
     list.append(make("li", holds.length ? "task holder" : "task", name, ...lines.map((line) => make("div", "", line))));
   }

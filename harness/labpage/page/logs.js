@@ -1,7 +1,7 @@
 // --- the logs at the cursor, as a grid ---------------------------------------------------------------
 
 /// The width of an entry, and of everything else in a row.
-const GRID = { cell: 25, rest: 200 };
+const GRID = { cell: 25, rest: 205 };
 
 /// Makes the panel as wide as the longest log of the run needs, so that its width does not change with the cursor.
 function sizeLogs({ states }) {
@@ -26,22 +26,20 @@ function drawLogs(app) {
   section.replaceChildren();
   const known = app.group.members.filter((s) => recording.states.isKnown(s));
   if (!known.length) return;
-  section.append(make("h2", "", `logs${app.group.name && ` of ${app.group.name}`} at the cursor `, make("small", "", seconds(app.t))));
-  const states = known.map((s) => ({
-    s, up: recording.states.isUp(s, event), memory: recording.states.at(s, event),
-    disk: recording.states.hasDisk(s, event) ? recording.states.at(s, event, "disk") : null,
-  }));
-  if (states.every((e) => lastOf(e.memory).index === 0)) section.append(make("p", "hint", "All logs are empty."));
-  const columns = indexes(app, states);
-  const table = make("table", "grid");
-  const head = make("tr", "");
-  head.append(make("th", "", ""));
-  if (columns.hidden) head.append(make("th", "", "…"));
-  columns.list.forEach((i) => head.append(make("th", "", String(i))));
-  table.append(make("thead", "", head));
+  const states = known.map((s) => {
+    const seen = sight(app, recording, s), disk = recording.states.hasDisk(s, event) ? recording.states.at(s, event, "disk") : null;
+    return { s, name: `S${s - app.group.first}`, up: recording.states.isUp(s, event), seen, memory: seen.state, disk };
+  });
+  const conflicts = firstConflicts(states), [conflict] = conflicts;
+  section.append(make("h2", "", `logs${app.group.name && ` of ${app.group.name}`} `, make("small", "", `${seconds(app.t)}${conflict ? `, first conflict at i${conflict}` : ""}`)));
+  const unseen = states.filter(({ seen }) => seen.kind !== "current");
+  if (!unseen.length && states.every((e) => lastOf(e.memory).index === 0)) section.append(make("p", "hint", "All logs are empty."));
+  const columns = indexes(app, states, conflicts);
+  const head = make("tr", "", make("th"), ...columns.map((i) => make("th", i ? "" : "gap", i ? String(i) : "…")));
   const body = make("tbody");
-  const leader = states.filter((e) => e.up && e.memory.role === "leader").sort((a, b) => b.memory.term - a.memory.term)[0];
-  if (leader?.memory.followers.length) head.append(make("th", "", "match/next"));
+  const leaders = states.filter((e) => e.up && e.memory.role === "leader").sort((a, b) => b.memory.term - a.memory.term);
+  const leader = leaders.find((e) => e.s === app.server) ?? leaders[0];
+  if (leader?.memory.followers.length) head.append(make("th", "", `${leader.name}'s match/next`));
   for (const entry of states) {
     const row = memoryRow(app, entry, columns, states);
     const [, next, match] = leader?.memory.followers.find(([s]) => s === entry.s - app.group.first) ?? [];
@@ -49,53 +47,62 @@ function drawLogs(app) {
     body.append(row);
     if (entry.disk && !sameLog(entry.disk, entry.memory)) body.append(diskRow(recording, entry, columns));
   }
-  table.append(body);
-  section.append(table);
-  if (columns.hidden) section.append(make("p", "hint", `… stands for i1 to i${columns.list[0] - 1}${columns.same ? ", which are the same on all servers" : ""}.`));
+  section.append(make("table", "grid", make("thead", "", head), body));
+  if (unseen.length) section.append(make("p", "hint", unseen.map(({ name, seen }) => `${name}: ${describeSighting(seen)}.`).join(" ")));
   section.append(make("p", "hint", "Number and colour: the entry's term. Bar below: committed. Dot: applied. Dashed: differs from another log. Thick red: differs where both have committed."));
   section.scrollTo(scrollLeft, scrollTop);
   showRow(section, section.querySelector("tr:has([aria-pressed=true])"));
   if (hadFocus) section.querySelector("[aria-pressed=true]")?.focus();
 }
 
-/// Returns the indexes to show: those at the end of the logs, or around the one that the verdict names.
-function indexes(app, states) {
-  const lasts = states.map((e) => lastOf(e.memory).index);
-  const top = Math.max(1, ...lasts);
-  const room = columnsThatFit(top);
-  let to = top;
-  const named = app.story.subject.index;
-  if (named !== null && named !== undefined && named <= top) to = Math.min(top, named + Math.floor(room / 3));
-  const from = Math.max(1, to - room + 1);
-  const list = [];
-  for (let i = from; i <= to; i++) list.push(i);
-  const same = from > 1 && states.every((e) => termAt(e.memory, from - 1) === undefined || termAt(e.memory, from - 1) === termAt(states[0].memory, from - 1));
-  return { list, hidden: from > 1, same };
+/// Returns the first index at which each pair of logs has different terms, in order.
+function firstConflicts(states) {
+  const conflicts = states.flatMap(({ memory: a }, n) => states.slice(n + 1).flatMap(({ memory: b }) => {
+    const end = Math.min(lastOf(a).index, lastOf(b).index);
+    for (let i = Math.max(1, a.base[0], b.base[0]); i <= end; i++) if (termAt(a, i) !== termAt(b, i)) return i;
+    return [];
+  }));
+  return conflicts.sort((a, b) => a - b);
+}
+
+/// Returns the indexes to show, with 0 for each gap. Those where the logs diverge or end come before any others.
+function indexes(app, states, conflicts) {
+  const [own, ...lasts] = [states.find((e) => e.s === app.server) ?? states[0], ...states].map((e) => lastOf(e.memory).index);
+  const saved = states.flatMap(({ disk }) => (disk ? lastOf(disk).index : []));
+  const top = Math.max(1, ...lasts, ...saved), room = columnsThatFit(top);
+  const named = app.story.subject.index, focus = named && named <= top ? named : top;
+  const around = [...Array(room).keys()].flatMap((distance) => [focus - distance, focus + distance]);
+  const withGaps = (list) => list.toSorted((a, b) => a - b).flatMap((i, n, sorted) => (i - (sorted[n - 1] ?? 0) > 1 ? [0, i] : i));
+  const shown = [];
+  for (const i of new Set([conflicts[0], focus, top, own, ...lasts, ...conflicts, conflicts[0] - 1, ...saved, ...around])) {
+    // A gap is half as wide as an entry.
+    if (i >= 1 && i <= top && (withGaps([...shown, i]).length + shown.length + 1) / 2 <= room) shown.push(i);
+  }
+  return withGaps(shown);
 }
 
 function sameLog(a, b) {
   return a.base[0] === b.base[0] && a.log.length === b.log.length && a.log.every((term, i) => term === b.log[i]);
 }
 
-function memoryRow(app, { s, up, memory }, columns, states) {
+function memoryRow(app, { s, name, up, seen, memory }, columns, states) {
   const row = make("tr");
-  const button = make("button", "", `S${s - app.group.first}`);
+  const button = make("button", "", name);
   button.setAttribute("aria-pressed", String(s === app.server));
   button.addEventListener("click", () => app.choose(s));
   const role = up ? { leader: "●", candidate: "◐", follower: "○" }[memory.role] : "✝";
-  row.append(make("th", "", button, `${role} T${memory.term}`));
-  if (columns.hidden) row.append(make("td", "", ""));
-  for (const i of columns.list) {
-    const term = termAt(memory, i);
+  row.append(make("th", "", button, seen.kind === "none" ? "?" : `${role} T${memory.term}${seen.isOutdated ? "?" : ""}`));
+  for (const i of columns) {
+    const term = i ? termAt(memory, i) : undefined;
     const td = make("td");
-    if (i <= memory.base[0]) {
+    if (i && i <= memory.base[0]) {
       td.className = "cell snap";
       td.textContent = i === memory.base[0] ? String(memory.base[1]) : "";
       td.title = `in the snapshot up to T${memory.base[1]}:i${memory.base[0]}`;
     } else if (term !== undefined) {
       fillCell(td, app.recording, term);
       td.classList.toggle("committed", i <= memory.commit);
-      const other = states.find((e) => e.s !== s && termAt(e.memory, i) !== undefined && termAt(e.memory, i) !== term && i > e.memory.base[0]);
+      const other = states.find((e) => e.s !== s && termAt(e.memory, i) !== undefined && termAt(e.memory, i) !== term);
       if (other) {
         const rival = states.find((e) => e.s !== s && i <= e.memory.commit && termAt(e.memory, i) !== undefined && termAt(e.memory, i) !== term);
         td.classList.add(rival && i <= memory.commit ? "broken" : "clash");
@@ -112,11 +119,10 @@ function memoryRow(app, { s, up, memory }, columns, states) {
 function diskRow(recording, { disk }, columns) {
   const row = make("tr", "disk");
   row.append(make("th", "", "on its disk"));
-  if (columns.hidden) row.append(make("td", "", ""));
-  for (const i of columns.list) {
-    const term = termAt(disk, i);
+  for (const i of columns) {
+    const term = i ? termAt(disk, i) : undefined;
     const td = make("td");
-    if (i <= disk.base[0]) td.className = "cell snap";
+    if (i && i <= disk.base[0]) td.className = "cell snap";
     else if (term !== undefined) fillCell(td, recording, term);
     row.append(td);
   }

@@ -82,6 +82,12 @@ class App {
     return wrong.find(({ at, text }) => at === blamed?.at && text === blamed.text) ?? wrong.find((step) => step.operation) ?? wrong[0];
   }
 
+  /// Returns the step at which *why* starts.
+  get firstStep() {
+    const { steps, blocked: [holder] } = this.recording;
+    return (holder && steps.findLast((step) => step.place.server === holder.server)) ?? this.blamed ?? steps.at(-1);
+  }
+
   /// Returns the number of the last event that has happened at the cursor.
   cursorEvent(recording) {
     if (recording === this.recording && this.selected) return this.selected.cursor;
@@ -109,6 +115,7 @@ class App {
     this.t = moment.at;
     this.selected = moment;
     this.server = moment.place.server ?? this.server;
+    this.field = moment.field?.name ?? this.field;
     if (moment.kind === "step") {
       this.why = true;
       frameStep(this.view, this.recording.steps, moment);
@@ -148,6 +155,19 @@ class App {
     else this.goTime(at);
     if (server < this.recording.servers) this.choose(server); // and not a client
     this.near(at);
+  }
+
+  /// Selects what a clause of a sentence says happened in a period: the moment that has the most words in common with them.
+  goQuoted(from, to, clause, sentence) {
+    const stems = (text) => new Set(text.toLowerCase().match(/\w*\d\w*|\w{4,}/g)?.map((word) => (/\d/.test(word) ? word : word.slice(0, 4))));
+    const shared = (m, text) => stems(m.sentence).intersection(stems(text)).size;
+    const fit = (m) => 2 * shared(m, clause) + shared(m, sentence) + (m.kind === "step" ? 0.5 : 0);
+    const during = this.recording.moments.filter((m) => from <= m.at && m.at <= to && (m.kind === "step" || !m.isSummary));
+    // The verdict is the sentence itself.
+    const best = during.filter((m) => m.kind !== "verdict").sort((a, b) => fit(b) - fit(a) || b.i - a.i)[0] ?? during[0];
+    if (best) this.stop(best);
+    else this.goTime(to);
+    this.near(this.t);
   }
 
   /// Shows a time at a scale at which single messages can be told apart.
@@ -222,7 +242,7 @@ class App {
     this.openTab("steps");
     if (!steps.length) return;
     this.view.frame(steps[0].at, steps.at(-1).at);
-    this.stop(this.blamed ?? steps.at(-1));
+    this.stop(this.firstStep);
   }
 
   goStep(n) {
@@ -381,7 +401,7 @@ async function start() {
   if (!readFragment(app)) {
     const { mistake } = app.story;
     if (app.comparison) app.goDifference();
-    else if (mistake) {
+    else if (mistake && !app.recording.blocked.length) {
       app.stop(app.recording.violations.find(({ finding }) => finding === mistake));
       app.near(mistake.at);
     } else if (app.recording.run.verdict) app.goVerdict();

@@ -1,5 +1,7 @@
 // --- messages as arrows ------------------------------------------------------------------------------
 
+const SIGNS = { lost: "✕", no_path: "⊘", late: "…", discarded: "○" };
+
 /// Returns whether arrows for these messages would be too dense to follow. At the closest zoom they are always drawn.
 function areTooMany(messages, view) {
   return messages.length > (view.width - LEFT) / 6 && view.to - view.from > 2000;
@@ -104,9 +106,7 @@ function arrow(lanes, m, { bold = false, width = 1.1 } = {}) {
     if (m.fate === "late") c.setLineDash([1, 3]);
     end(m.arrived);
   } else {
-    // The arrow ends about halfway, with a sign for what happened to the message.
-    const sign = { lost: "✕", no_path: "⊘", late: "…", discarded: "○" }[m.fate] ?? "›";
-    const x2 = x1 + Math.max(4, Math.min(14, (view.x(m.sent + 800) - x1))), y = y1 + (y2 - y1) * (m.fate === "no_path" ? 0.22 : 0.45);
+    const sign = SIGNS[m.fate] ?? "›", [x2, y] = placeOfSign(lanes, m);
     lanes.line(x1, y1, x2, y);
     c.setLineDash([]);
     lanes.text(sign, x2, y, { align: "center", size: bold ? 14 : 11, bold: true, colour: m.fate === "usual" ? colours.dim : colours.bad, rank: bold ? RANK.failure : RANK.usual });
@@ -117,6 +117,12 @@ function arrow(lanes, m, { bold = false, width = 1.1 } = {}) {
     lanes.text("×2", view.x(arrived) + 3, y2 + (y1 < y2 ? -9 : 9), { size: 10, colour: colours.warn, rank: RANK.detail });
   });
   c.restore();
+}
+
+/// The arrow of a message that did not arrive ends about halfway, with a sign for what happened to it.
+function placeOfSign({ view, middle }, m) {
+  const x = view.x(m.sent), y = middle[m.from];
+  return [x + clamp(view.x(m.sent + 800) - x, 4, 14), y + (middle[m.to] - y) * (m.fate === "no_path" ? 0.22 : 0.45)];
 }
 
 function head(c, x1, y1, x2, y2, size) {
@@ -132,10 +138,16 @@ function head(c, x1, y1, x2, y2, size) {
 function messageAt(lanes, x, y) {
   let best = null, least = 6;
   if (lanes.isOverview) return null;
+  // A sign is drawn on top of the arrows that pass it.
+  for (const m of lanes.messages.filter((m) => m.arrived === undefined)) {
+    const [signX, signY] = placeOfSign(lanes, m), distance = Math.hypot(x - signX, y - signY);
+    if (distance < least) [best, least] = [m, distance];
+  }
+  if (best) return best;
   for (const m of lanes.messages) {
     for (const arrived of [m.arrived, ...m.copies]) {
       const x1 = lanes.view.x(m.sent), y1 = lanes.middle[m.from];
-      const [x2, y2] = arrived === undefined ? [x1 + 10, y1 + (lanes.middle[m.to] - y1) * 0.45] : [lanes.view.x(arrived), lanes.middle[m.to]];
+      const [x2, y2] = arrived === undefined ? placeOfSign(lanes, m) : [lanes.view.x(arrived), lanes.middle[m.to]];
       const length = (x2 - x1) ** 2 + (y2 - y1) ** 2 || 1;
       const part = Math.max(0, Math.min(1, ((x - x1) * (x2 - x1) + (y - y1) * (y2 - y1)) / length));
       const distance = Math.hypot(x - x1 - part * (x2 - x1), y - y1 - part * (y2 - y1));

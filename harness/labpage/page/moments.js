@@ -4,11 +4,14 @@
 // Many things share a microsecond, so a time does not identify one. The page selects a moment, and the status line, the
 // panels, the badges and the address all derive from it.
 
-/* global describe, describeJump, kindOfEvent, locate, number, partition, seconds, span */
+/* global describe, describeField, describeJump, describeTask, kindOfEvent, locate, number, partition, seconds, span */
 /* exported Moment, collectMoments, describeLeg, FATES, HAPPENED */
 
 /** The track that repeats the steps of the report. */
 const HAPPENED = "happened";
+
+/** What a server does within this many microseconds of a message is its reaction to it. */
+const AT_ONCE = 100;
 
 /** @type {Record<string, string>} What the network did to a message. */
 const FATES = {
@@ -82,11 +85,12 @@ class Moment {
    * @param {number} [about.call]
    * @param {Operation} [about.operation]
    * @param {Track} [about.track]
+   * @param {Field} [about.field] The field that changes.
    * @param {number} [about.step] The moment's index in the story's steps.
    * @param {Step} [about.finding]
    * @param {string} [about.text]
    */
-  constructor(recording, at, kind, { server, event, cursor, message, call, operation, track, step, finding, text }) {
+  constructor(recording, at, kind, { server, event, cursor, message, call, operation, track, field, step, finding, text }) {
     this.recording = recording;
     this.at = at;
     this.kind = kind;
@@ -96,6 +100,7 @@ class Moment {
     this.call = message?.call ?? call;
     this.operation = operation;
     this.track = track;
+    this.field = field;
     this.step = step;
     this.finding = finding;
     this.said = text;
@@ -133,13 +138,13 @@ class Moment {
     return !!message?.beat && message.fate !== "lost" && message.fate !== "late" && this.kind !== "copy";
   }
 
-  /** `true` if it only summarizes other moments. The list of events then has it only in a search. */
+  /** `true` if it summarizes other moments, or has a tab of its own. The list of events then has it only in a search. */
   get isSummary() {
-    return this.kind === "step" || this.kind === "links" || this.kind === "jump";
+    return this.kind === "step" || this.kind === "links" || this.kind === "jump" || this.kind === "field" || this.kind === "waits";
   }
 
   get isWrong() {
-    if (this.kind === "step") return !!this.recording.story.steps[this.step].wrong;
+    if (this.kind === "step") return !!this.recording.story.steps[this.step].wrong || confirmsStaleRead(this);
     return this.kind === "violation" || this.kind === "verdict" || (this.kind === "returns" && this.operation.mark === "culprit");
   }
 
@@ -164,6 +169,7 @@ function collectMoments(recording) {
   addMessages(recording, add);
   addRows(recording, add);
   addStory(recording, add);
+  addDetails(recording, add);
   // The sort is stable, so an event precedes what follows from it.
   moments.sort((a, b) => a.at - b.at || a.cursor - b.cursor);
   moments.forEach((moment, i) => (moment.i = i));
@@ -233,7 +239,7 @@ function addRows({ run, tracks, outages, jumps }, add) {
  * @param {Recording} recording
  * @param {Add} add
  */
-function addStory({ run, story }, add) {
+function addStory({ run, story, blocked }, add) {
   /** @param {Step} step */
   const about = ({ server, event, call, operation, text }) => (
     { server: server ?? undefined, cursor: event ?? undefined, call: call ?? undefined, operation: run.operations[operation], text });
@@ -241,7 +247,17 @@ function addStory({ run, story }, add) {
   for (let step = 0; step < story.steps.length; step++) add(story.steps[step].at, "step", { ...about(story.steps[step]), step });
   if (!run.verdict) return;
   const { at, title, observed } = run.verdict;
-  add(at, "verdict", { server: story.subject.servers.at(-1), cursor: partition(run.events, isAfter(at)) - 1, text: `${title}: ${observed}` });
+  add(at, "verdict", { server: blocked[0]?.server ?? story.subject.servers.at(-1), cursor: partition(run.events, isAfter(at)) - 1, text: `${title}: ${observed}` });
+}
+
+/**
+ * Adds the changes of the servers' own fields, and the tasks that were waiting at the end.
+ * @param {Recording} recording
+ * @param {Add} add
+ */
+function addDetails({ run, fields, waiting }, add) {
+  for (const field of fields) for (const { at } of field.changes) add(at, "field", { server: field.server, field });
+  for (const task of waiting) add(run.end, "waits", { server: task.server, text: `${task.task} ${describeTask(task, waiting).join(", and ")}` });
 }
 
 /** @param {number} t */
@@ -264,8 +280,23 @@ function lastEvent({ run: { events } }, t, server) {
   return last;
 }
 
+/**
+ * Returns whether a step is the reply that ended the wait of a stale read, although its request is older than the read.
+ * @param {Moment} step
+ */
+function confirmsStaleRead({ recording: { run, culprit, moments }, at, call }) {
+  const { from, request, reply } = run.calls[call] ?? {};
+  // Without an extension, a read waits for its log entry and not for a reply.
+  if (!run.extensions?.length || !culprit?.reads || reply?.arrived !== at || !(request.sent < culprit.from && culprit.from < at)) return false;
+  /** @type {Place} */
+  const answer = moments.find((/** @type {Moment} */ m) => m.operation === culprit).place;
+  const answered = run.calls[answer.call]?.reply?.sent ?? culprit.to;
+  return answer.server === from && at <= answered && answered < at + AT_ONCE;
+}
+
 /** @param {Moment} moment */
-function describeMoment({ recording, at, kind, server, event, message }) {
+function describeMoment({ recording, at, kind, server, event, message, field }) {
+  if (field) return describeField(field, at);
   if (kind === "links") return `links down: ${recording.outages.findLast(({ from }) => from <= at).text}`;
   if (kind === "started") return "starts";
   if (kind === "restarted") return "restarts from its disk";

@@ -16,15 +16,17 @@ function drawState(app) {
     for (const { at, text } of lines.slice(Math.max(0, before - 3), before)) section.append(make("div", "", `${seconds(at, 3)}  ${text}`));
   } else if (states.isDerived(server)) {
     title.append(make("small", "", `${states.isUp(server, event) ? "" : "is down; "}derived from its messages`));
-    section.append(factsOf(states.at(server, event), states.before(server, event), null, true));
+    const seen = sight(app, recording, server);
+    if (seen.kind !== "none") section.append(factsOf(seen, null, true));
     section.append(make("p", "hint", "Its real state may be newer. Implement Raft::view to see that, and its log."));
   } else if (!states.isKnown(server)) title.append(make("small", "", "has no view"));
   else {
-    const up = states.isUp(server, event);
-    title.append(make("small", "", up ? "at the cursor" : "is down; this was its last state"));
-    const [now, before] = [states.at(server, event), states.before(server, event)];
+    const seen = sight(app, recording, server);
+    const when = describeSighting(seen);
+    title.append(make("small", seen.isOutdated ? "outdated" : "", states.isUp(server, event) ? when : `is down; ${seen.kind === "current" ? "this was its last state" : when}`));
     const disk = states.hasDisk(server, event) ? states.at(server, event, "disk") : null;
-    section.append(factsOf(now, before, disk));
+    if (seen.kind !== "none") section.append(factsOf(seen, disk));
+    if (seen.lockedSince) section.append(make("p", "hint", `Raft::view has found its lock held since ${seconds(seen.lockedSince)}.`));
     if (!disk) section.append(make("p", "hint", "The contents of its disk at this moment are not known."));
   }
   for (const track of recording.tracks.filter((track) => track.server === server)) {
@@ -36,9 +38,9 @@ function drawState(app) {
   section.append(make("p", "hint", heard(recording, server, app.t)));
 }
 
-function factsOf(now, before, disk, isDerived = false) {
+function factsOf({ kind, state: now, before }, disk, isDerived = false) {
   const table = make("table", "facts");
-  table.append(make("thead", "", make("tr", "", make("th", "", ""), make("th", "", isDerived ? "derived" : "in memory"), make("th", "", disk ? "on disk" : ""))));
+  table.append(make("thead", "", make("tr", "", make("th", "", ""), make("th", "", isDerived ? "derived" : kind === "earlier" ? "last seen" : "in memory"), make("th", "", disk ? "on disk" : ""))));
   const who = (server) => (server < 0 ? "–" : `S${server}`);
   const end = (state) => {
     const { index, term } = lastOf(state);
@@ -57,7 +59,7 @@ function factsOf(now, before, disk, isDerived = false) {
     if (old !== value) cell.append(make("span", "was", old));
     cell.append(value);
     const stored = disk && kept ? show(disk) : "";
-    const unsaved = disk && kept && stored !== value;
+    const unsaved = disk && kept && kind === "current" && stored !== value;
     table.append(make("tr", "", make("th", "", name), cell, make("td", unsaved ? "unsaved" : "", stored + (unsaved ? " (differs)" : ""))));
   }
   if (now.role === "leader" && now.followers.length) {
@@ -71,15 +73,12 @@ function factsOf(now, before, disk, isDerived = false) {
 /// Describes when the server last received a request: the only visible sign of its election timer.
 function heard(recording, server, t) {
   const last = lastHeard(recording, server, t);
-  return last ? `Last request: ${span(t - last.arrived)} ago, from ${recording.name(last.from)}.` : "It has not received a request yet.";
+  return last ? `Last request: ${span(t - last.at)} ago, from ${recording.name(last.from)}.` : "No request to it has been recorded yet.";
 }
 
 function lastHeard(recording, server, t) {
-  const list = recording.byArrival;
-  for (let i = partition(list, (m) => m.arrived > t) - 1, n = 0; i >= 0 && n < 20000; i--, n++) {
-    if (list[i].to === server && !list[i].reply) return list[i];
-  }
-  return null;
+  const requests = recording.requestsTo(server);
+  return requests[partition(requests, ({ at }) => at > t) - 1];
 }
 
 function drawMessage({ recording, call: n }) {

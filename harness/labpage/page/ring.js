@@ -59,7 +59,7 @@ function drawPlainNode(c, { recording }, peer, event, [x, y]) {
 function drawNode(c, app, s, event, [x, y]) {
   const { states, terms } = app.recording;
   const up = states.isUp(s, event);
-  const state = states.at(s, event);
+  const { state, kind, isOutdated } = sight(app, app.recording, s);
   c.beginPath();
   c.arc(x, y, 20, 0, 7);
   c.fillStyle = up ? terms.colour(state.term) : colours.soft;
@@ -71,7 +71,7 @@ function drawNode(c, app, s, event, [x, y]) {
   c.setLineDash([]);
   const heard = up && lastHeard(app.recording, s, app.t);
   if (up && state.role !== "leader") {
-    const part = heard ? Math.min(1, (app.t - heard.arrived) / SILENCE) : Math.min(1, app.t / SILENCE);
+    const part = heard ? Math.min(1, (app.t - heard.at) / SILENCE) : Math.min(1, app.t / SILENCE);
     c.beginPath();
     c.lineWidth = 4;
     c.strokeStyle = part >= 1 ? colours.bad : colours.warn;
@@ -83,9 +83,9 @@ function drawNode(c, app, s, event, [x, y]) {
   c.font = "bold 13px system-ui";
   c.fillText(`S${s - app.group.first}`, x, y - 4);
   c.font = "10px system-ui";
-  c.fillText(up ? `${states.isDerived(s) ? "≈" : ""}T${state.term}` : "down", x, y + 9);
+  c.fillText(up ? kind === "none" ? "?" : `${states.isDerived(s) ? "≈" : ""}T${state.term}${isOutdated ? "?" : ""}` : "down", x, y + 9);
   c.fillStyle = colours.text;
-  if (up && (states.isKnown(s) || states.isDerived(s))) c.fillText({ leader: "● leads", candidate: "◐ asks", follower: "○" }[state.role], x, y + 36);
+  if (up && kind !== "none" && !isOutdated && (states.isKnown(s) || states.isDerived(s))) c.fillText({ leader: "● leads", candidate: "◐ asks", follower: "○" }[state.role], x, y + 36);
 }
 
 /// Draws the links that are down at the cursor.
@@ -115,7 +115,7 @@ function underWay(recording, t) {
       if (arrived !== undefined && arrived > t) found.push({ ...m, part: (t - m.sent) / (arrived - m.sent) });
     }
     const gone = m.arrived === undefined && m.fate !== "usual" && t - m.sent < 2000;
-    if (gone) found.push({ ...m, part: Math.min(0.5, (t - m.sent) / 2000), sign: m.fate === "lost" ? "✕" : "⊘" });
+    if (gone) found.push({ ...m, part: Math.min(0.5, (t - m.sent) / 2000), sign: SIGNS[m.fate] });
   }
   return found;
 }

@@ -67,7 +67,7 @@ class States {
       }
     });
     this.derived = new Set(run.derived ?? []);
-    this.bands = this.tracks.map((track) => track.bands);
+    this.bands = this.tracks.map(({ bands, locked }, server) => (this.isDerived(server) ? bands : locked.reduce(without, bands)));
   }
 
   /// Returns the state of a server's "memory" or "disk" after all events up to number `event`.
@@ -116,6 +116,12 @@ class States {
     const n = partition(disk, (entry) => entry.event > event);
     return n > 0 && !disk[n - 1].reset;
   }
+}
+
+/// Cuts a period out of some bands.
+function without(bands, { from, to }) {
+  const parts = (band) => [{ ...band, to: from }, { ...band, from: to }].filter((part) => part.from < part.to);
+  return bands.flatMap((band) => (band.to <= from || band.from >= to ? band : parts(band)));
 }
 
 /// Updates a track's bands: the periods in which its server had the same term and role. `by` is null for a crash.

@@ -58,26 +58,39 @@ function tellVerdict(app) {
 
 /// Adds a text to an element, with links for the times and servers in it.
 function linked(app, element, text) {
-  let last = 0;
+  let last = 0, clause = 0;
   for (const found of text.matchAll(/(\d+\.\d{3,6}) s\b|\b(?:\w+\.)?S(\d+)\b/g)) {
     element.append(text.slice(last, found.index));
     const [words, time, number] = found;
     // Without the name of its group, a server is one of the group that the failure is about.
     const named = app.recording.run.peers.indexOf(words);
     const server = named >= 0 ? named : app.recording.groupOf[app.story.subject.servers[0]]?.members[number];
-    if (time !== undefined) element.append(link(words, () => app.goTime(Number(time) * 1e6 + 999)));
-    else element.append(server < app.recording.servers ? link(words, () => app.choose(server)) : words);
+    if (time !== undefined) {
+      // A time is cut off after its last digit.
+      const from = Math.round(time * 1e6), to = from + 10 ** (6 - time.split(".")[1].length) - 1;
+      const before = text.slice(clause, found.index);
+      element.append(link(words, () => app.goQuoted(from, to, before, text)));
+      clause = found.index + words.length;
+    } else element.append(server < app.recording.servers ? link(words, () => app.choose(server)) : words);
     last = found.index + found[0].length;
   }
   element.append(text.slice(last));
 }
 
+/// A track's marker has room for only the beginning of a call. Returns a row with the rest, in which only strings are cut.
+function cutContents({ recording, text, place }) {
+  const call = recording.run.calls[place.call];
+  if (!call || !place.track || !text.includes("...")) return [];
+  const contents = [call.request, call.reply].map((leg) => recording.content(leg)).filter(Boolean).map(pretty).join(" → ");
+  return [make("li", "contents hint", contents.replace(/"(?:[^"\\]|\\.)*"/g, (string) => (string.length > 14 ? `${string.slice(0, 9)}…"` : string)))];
+}
+
 function drawSteps(app) {
   const { steps, run: { verdict }, isRaft } = app.recording;
   const tab = $("steps");
-  const list = make("ul", "list", ...steps.map((step) => momentRow(app, step, `${step.step + 1}${step.isWrong ? " ✕" : ""}`)));
+  const list = make("ul", "list", ...steps.flatMap((step) => [momentRow(app, step, `${step.step + 1}${step.isWrong ? " ✕" : ""}`), ...cutContents(step)]));
   if (steps.length) tab.replaceChildren(make("p", "hint", "The steps that the report quotes, oldest first. Wrong ones are red. j and k move between steps."), list);
-  else tab.replaceChildren(make("p", "hint", verdict ? (isRaft ? "No violation was found. " : "") + "Go to the failure (v), and look at the row of the test and at the events before it; or compare this run with one that passes." : "The run passed."));
+  else tab.replaceChildren(make("p", "hint", verdict ? (isRaft && app.story.is_checked ? "No violation was found. " : "") + "Go to the failure (v), and look at the row of the test and at the events before it; or compare this run with one that passes." : "The run passed."));
   if (verdict?.hint && !app.wholeReport) tab.prepend(make("p", "advice", make("b", "", "hint "), verdict.hint));
   showRow(tab, list.querySelector(".here"));
 }

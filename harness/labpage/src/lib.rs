@@ -25,6 +25,8 @@
 //!
 //! `make browser-tests` checks that:
 //!
+//! - whatever the page concludes is true of the recording. `harness/timeline/browser/statements.mjs` lists those
+//!   statements, and a new one needs a check there;
 //! - labels do not overlap, and whatever is selected is in view in a window of 1366 × 650 pixels;
 //! - on fresh failures of Labs 3 to 6, the address reopens each event, and the status line names each step;
 //! - every control works with a keyboard and a screen reader;

@@ -21,6 +21,7 @@ const SCRIPTS: &[&str] = &[
     include_str!("../page/moments.js"),
     include_str!("../page/places.js"),
     include_str!("../page/state.js"),
+    include_str!("../page/sightings.js"),
     include_str!("../page/axis.js"),
     include_str!("../page/colour.js"),
     include_str!("../page/labels.js"),
