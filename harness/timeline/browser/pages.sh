@@ -22,9 +22,9 @@ timeline() { "${CARGO_TARGET_DIR:-target}/debug/timeline" "$@"; }
 
 runs=harness/timeline/browser/runs
 node harness/timeline/browser/variants.mjs "$pages"
-cp "$runs/vote-lost-in-a-crash.json" "$pages"
 mkdir "$pages/stored"
 cp "$runs"/*.json "$pages/stored"
+mv "$pages"/stored/{vote-lost-in-a-crash,lock-held-in-a-call,match-index,old-reply}.json "$pages"
 for release in $(sed -n '1p;$p' staff/stored/order.txt); do
     tar -xzf "staff/stored/$release/runs.tar.gz" -C "$pages/stored" --wildcards '*.json' --transform "s|^\(\./\)\?|$release-|"
 done

@@ -8,8 +8,9 @@ import { readdirSync, existsSync, mkdirSync, readFileSync, statSync } from "node
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
-import { fields } from "./fields.mjs";
-import { blame, locks, oldTerms, reads, searching, selection, shards, votes } from "./selection.mjs";
+import { fields, guiltyField, serviceFields, stuck } from "./fields.mjs";
+import { blame, locks, oldReplies, oldTerms, reads, searching, selection, shards, votes } from "./selection.mjs";
+import { statements } from "./statements.mjs";
 
 const [folder, pictures] = process.argv.slice(2);
 const root = new URL("../../../", import.meta.url);
@@ -117,7 +118,7 @@ const common = {
       assert.ok((await tab.textContent("#report")).includes(now.verdict.observed.split("\n")[0]));
       // A page with two runs opens where they begin to differ.
       const difference = await tab.evaluate(() => app.comparison?.at);
-      const mistake = await tab.evaluate(() => app.story.mistake?.at);
+      const mistake = await tab.evaluate(() => (app.recording.blocked.length ? undefined : app.story.mistake?.at));
       assert.equal(now.t, difference ?? mistake ?? now.failedAt);
       if (difference !== undefined) assert.ok((await tab.textContent("#report")).includes("equal events"));
     } else assert.match(await tab.textContent("#now"), /S\d .*leads/, "it does not open at the first election");
@@ -311,6 +312,10 @@ const serverRows = (tab) => tab.evaluate(() => app.lanes.rows.filter((row) => ro
 const special = {
   "R50-commit-old-term.html": { ...selection, ...blame, ...oldTerms },
   "R73-apply-under-lock.html": locks,
+  "lock-held-in-a-call.html": stuck,
+  "match-index.html": guiltyField,
+  "service-fields.html": serviceFields,
+  "old-reply.html": oldReplies,
   "R80-vote-not-saved.html": { ...selection, ...blame, ...navigation, ...controls, ...accessibility, ...votes },
   "R99-install-older.html": { ...selection, ...blame },
   "K05-dedupe-not-replicated.html": { ...selection, ...blame, ...navigation, ...accessibility },
@@ -519,16 +524,20 @@ async function run(tests, tab, name) {
       passed += 1;
     } catch (error) {
       failed += 1;
-      console.log(`FAIL ${name}: ${title}\n  ${String(error.stack).split("\n").slice(0, 8).join("\n  ")}`);
+      console.log(`FAIL ${name}: ${title}\n  ${String(error.stack).split("\n").slice(0, 12).join("\n  ")}`);
     }
   }
 }
+
+/// The variants whose events were copied or made up, and no run could have.
+const INVENTED = ["long.html", "longest.html", "nine-servers.html", "eight-groups.html"];
 
 const tab = await context.newPage();
 for (const name of new Set([...pages, ...Object.keys(special)])) {
   await open(tab, name).catch((error) => fail(`${name} does not open: ${problems[0] ?? error}`));
   if (pictures) await tab.screenshot({ path: join(pictures, name.replace(/html$/, "png")) });
   await run({ ...common, ...special[name] }, tab, name);
+  if (!INVENTED.includes(name)) await run(statements(join(folder, name)), tab, name);
 }
 const stored = readdirSync(join(folder, "stored"));
 for (const name of stored) {
@@ -537,7 +546,7 @@ for (const name of stored) {
     await tab.evaluate(() => app.story.steps.forEach((_, n) => (app.goStep(n), n % 8 || app.draw())));
     assert.ok((await colourful(tab, "lanes")) > 6, "the lanes are empty");
   };
-  await run({ "a stored recording opens": opens }, tab, name);
+  await run({ "a stored recording opens": opens, ...statements(join(folder, "stored", name)) }, tab, name);
 }
 await run(figures, tab, "the book's figures");
 await run(grading, tab, "grading/index.html");

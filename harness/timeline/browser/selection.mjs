@@ -192,6 +192,36 @@ export const searching = {
       assert.equal(await found(tab, words), counts[0] + counts[1]);
     }
   },
+  async "search takes words in any order, and numbers whole"(tab) {
+    const [lost, votes] = await tab.evaluate(() => {
+      const { calls, methods } = app.recording.run;
+      const isVote = ({ method, from, to }) => methods[method].endsWith("RequestVote") && (from === 2 || to === 2);
+      return [calls.filter(({ reply }) => reply?.fate === "lost").length, calls.filter(isVote).length];
+    });
+    for (const query of ["lost reply", "reply lost"]) assert.equal(await found(tab, query), lost);
+    for (const query of ["S2 candidate_id RequestVote", "RequestVote candidate_id sends S2"]) assert.ok(await found(tab, query) >= votes);
+    assert.equal(await found(tab, "sends S2 candidate_id"), votes);
+    assert.ok(await found(tab, "i1 applies"));
+    assert.deepEqual((await tab.locator("#events li").allTextContents()).filter((row) => !row.includes(":i1 ")), []);
+  },
+  async "a click on the sign of a lost message selects that message"(tab) {
+    await reopen(tab);
+    for (const n of [0, 3, 6, 9, 12]) {
+      const { x, y, call } = await tab.evaluate((n) => {
+        const { message } = app.recording.moments.filter((m) => m.message?.reply && m.message.fate === "lost" && !m.message.beat)[n];
+        app.goTime(message.sent);
+        app.view.frame(message.sent - 20e3, message.sent + 20e3);
+        app.draw();
+        // Where the sign is drawn, whatever the page thinks a click would hit.
+        const signs = app.lanes.labels.waiting.filter(({ text }) => text === "✕");
+        const distance = ({ x, y }) => Math.hypot(x - app.view.x(message.sent), y - (app.lanes.middle[message.from] + app.lanes.middle[message.to]) / 2);
+        const [{ x, y }] = signs.sort((a, b) => distance(a) - distance(b));
+        return { x, y, call: message.call };
+      }, n);
+      await tab.click("#lanes", { position: { x, y } });
+      assert.equal(await tab.evaluate(() => app.call), call);
+    }
+  },
   async "search finds what the status line and the message panel print"(tab) {
     const printed = await tab.evaluate(() => [...Map.groupBy(app.recording.moments, (m) => m.kind).values()].map(([moment]) => {
       app.stop(moment);
@@ -275,6 +305,12 @@ export const shards = {
     assert.ok(panel.startsWith(`${group}.S`) && panel.startsWith(row) && isGroupInView, `${row}; ${panel}`);
     assert.match(message, new RegExp(`Install tester as ${sender} to ${row}.*shard: ${shard},`));
   },
+  async "a step whose call is cut short is followed by all of its fields"(tab) {
+    const rows = await tab.locator("#steps li").allTextContents();
+    const cut = rows.findIndex((row) => /Shard.Install: .*\.\.\./.test(row));
+    assert.ok(cut >= 0);
+    assert.match(rows[cut + 1], /^\{shard: \d+, .*version: \d+\}\}\} → /);
+  },
   async "the get that the test observed is a step, and clicks on the selected badge reach it"(tab) {
     await reopen(tab);
     await press(tab, "w");
@@ -316,8 +352,28 @@ export const reads = {
   },
 };
 
+/** Tests for a leader that lets a reply to an old request confirm a read. */
+export const oldReplies = {
+  async "the old reply is a wrong step, with its message"(tab) {
+    await press(tab, "w");
+    await tab.locator("#steps .wrong", { hasText: "late reply" }).first().click();
+    await press(tab, "Shift");
+    const [, leader, follower] = (await tab.textContent("#now")).match(/(S\d) gets a late reply .* from (S\d)/);
+    const message = await tab.textContent("#message"), read = await tab.evaluate(() => app.recording.culprit.from);
+    assert.ok(message.includes(`AppendEntries ${leader} to ${follower}`) && message.match(/request: sent ([\d.]+)/)[1] * 1e6 < read, message);
+    assert.deepEqual((await tab.locator("#steps .wrong").allTextContents()).filter((step) => !/late reply|read_index/.test(step)), []);
+  },
+};
+
 /** Tests for the mutant that keeps its lock while it applies. */
 export const locks = {
+  async "it opens on the server that is stuck, and w starts there"(tab) {
+    await reopen(tab);
+    const stuck = await tab.evaluate(() => `S${app.recording.run.events.find(({ what }) => what.closed).server}`);
+    assert.match(await tab.textContent("#state h2"), new RegExp(`^${stuck} last seen at`));
+    await press(tab, "w");
+    assert.match(await tab.textContent("#now"), new RegExp(`on ${stuck}, a task waits`));
+  },
   async "a task that waits for a lock names it"(tab) {
     await tab.click("[data-tab=locks]");
     await press(tab, "Shift");

@@ -45,6 +45,29 @@ function withCycle(run) {
   return run;
 }
 
+/// Leaves out what a long run does not record: all but its faults and its end, where each server's state is read anew.
+function partial(run) {
+  const begins = run.calls[run.calls.length >> 1].request.sent;
+  const events = run.events.flatMap((event) => {
+    const { at, what } = event;
+    if (what.saved) return [];
+    return at >= begins || typeof what === "string" || what.link || what.fault ? event : what.state ? { ...event, at: begins } : [];
+  });
+  const gap = "This run is long, so only its faults and its end were recorded, and no rules were checked. LAB_TRACE=always records all of it.";
+  return { ...run, gaps: [gap], events: events.sort((a, b) => a.at - b.at), calls: run.calls.slice(run.calls.length >> 1) };
+}
+
+/// Gives each server long fields of Raft, and after those the fields of a key/value service.
+function withServiceFields(run) {
+  const bytes = `[${Array(60).fill(255).join(", ")}]`;
+  const values = { snapshot: bytes, "log.entries": bytes, "service.last_seq[1]": "7", 'service.data["k"]': '"value"' };
+  const changes = (value) => [{ after: 0, at: 0, term: 0, value: "()" }, { after: 5e5, at: 5e5, term: 1, value }];
+  const fields = run.peers.slice(0, run.servers).flatMap((node) => Object.entries(values).map(([name, value]) => ({ node, name, changes: changes(value) })));
+  return { ...run, fields };
+}
+
+write("service-fields", withServiceFields(read("executed-twice")));
+write("partial", partial(read("stale-read")));
 write("deadlock", withCycle(read("deadlock")));
 const vote = read("vote-lost-in-a-crash");
 write("long", repeated(vote, 10_000));
