@@ -164,7 +164,11 @@ try {
   // The calls of a killed leader are no longer listed, although a paused follower has not answered them.
   const slow = (Number(leader) + 1) % 3;
   await button(`pause/${slow}`).click();
-  await tab.locator("#flight", { hasText: `S${leader} → S${slow}` }).waitFor();
+  await role(slow, "paused");
+  // The stop may have caused an election.
+  const waiting = () => [...document.querySelectorAll("[data-role=leader] th")].map((th) => th.textContent[1])
+    .find((n) => document.getElementById("flight").textContent.includes(`S${n} → S${document.querySelector("[data-role=paused] th").textContent[1]}`));
+  leader = await (await tab.waitForFunction(waiting)).jsonValue();
   await button(`kill/${leader}`).click();
   await role(leader, "down");
   assert.ok(!(await tab.textContent("#flight")).includes(`S${leader} →`));
