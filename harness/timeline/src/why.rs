@@ -9,7 +9,7 @@ use crate::quotes::Raft;
 use crate::rules::{Finding, findings};
 
 /// The maximum number of violations that are listed as steps, in addition to the run's first violation.
-const FINDINGS: usize = 4;
+const FINDINGS: usize = 5;
 
 /// The analysis of a run: its protocol violations, and the steps that led to its failure.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
