@@ -69,12 +69,7 @@ impl Settings {
             certs: self.certs,
             call_timeout_ms: self.call_timeout_ms,
             max_message: self.max_message,
-            clients: None,
-            metrics: None,
-            max_raft_state: None,
-            client_timeout_ms: None,
-            supervised: false,
-            report_applied: false,
+            ..Config::default()
         }
     }
 }

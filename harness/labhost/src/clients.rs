@@ -36,20 +36,9 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    pub(crate) fn new(
-        executor: Arc<Executor>,
-        metrics: Arc<Metrics>,
-        has_membership: bool,
-        idle_limit: Duration,
-    ) -> Clients {
-        Clients {
-            executor,
-            metrics,
-            has_membership,
-            idle_limit,
-            uploads: Uploads::new(),
-            open: RwLock::default(),
-        }
+    pub(crate) fn new(metrics: Arc<Metrics>, has_membership: bool, idle_limit: Duration) -> Self {
+        let (executor, uploads) = (Arc::clone(&metrics.executor), Uploads::new());
+        Clients { executor, metrics, has_membership, idle_limit, uploads, open: RwLock::default() }
     }
 
     pub(crate) fn serve(&self, connection: &mut Connection, ticket: Ticket) -> io::Result<()> {

@@ -14,7 +14,7 @@ use crate::tls::Tls;
 use crate::wire::{MAX_MESSAGE, Member};
 
 /// The contents of a server's TOML file. Paths are relative to that file.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
     /// The cluster's name. Connections from servers with a different cluster name are rejected.

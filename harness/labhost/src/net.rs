@@ -60,10 +60,7 @@ pub fn connect(
     tls: Option<(&Tls, &str)>,
     timeout: Duration,
 ) -> io::Result<Connection> {
-    let mut connection =
-        connect_by(address, timeout, Instant::now() + timeout, tls, timeout, None)?;
-    connection.get_mut().socket().take_deadline();
-    Ok(connection)
+    crate::Address::from(address).connect(tls, timeout)
 }
 
 /// Like [`connect`], but waits up to `share` for TCP, and stops waiting when `give_up` returns `true`.
@@ -105,7 +102,8 @@ fn open(address: SocketAddr, limit: Duration, give_up: Option<&GiveUp>) -> io::R
 }
 
 /// The cause of an error that no retry can cure: the two sides have different settings or certificates.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(crate) struct Mismatch(String);
 
 impl Mismatch {
@@ -117,14 +115,6 @@ impl Mismatch {
         error.get_ref().is_some_and(<dyn std::error::Error + Send + Sync>::is::<Mismatch>)
     }
 }
-
-impl std::fmt::Display for Mismatch {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Mismatch {}
 
 /// Wraps an incoming connection. Reads fail once `limit` has passed, unless the handler has ended the handshake by
 /// calling `Socket::set_idle_limit`.

@@ -120,16 +120,10 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
     let reader = members.as_ref().filter(|_| has(Extension::Reads));
     let reader = reader.map(|members| Arc::clone(&members.server));
     let executor = Arc::new(Executor::new(peers.clerk_ends(), new_clerk, reader));
-    let commands = AtomicU64::new(0);
-    let metrics = Arc::new(Metrics {
-        server,
-        peers: Arc::clone(peers),
-        disk: Arc::clone(&host.disk),
-        executor: Arc::clone(&executor),
-        commands,
-    });
+    let (peers, disk, commands) = (Arc::clone(peers), Arc::clone(&host.disk), AtomicU64::new(0));
+    let metrics = Arc::new(Metrics { server, peers, disk, executor, commands });
     let idle_limit = Duration::from_millis(config.client_timeout_ms.map_or(3_600_000, u64::from));
-    let clients = Arc::new(Clients::new(executor, metrics, has(Extension::Membership), idle_limit));
+    let clients = Arc::new(Clients::new(metrics, has(Extension::Membership), idle_limit));
     let successors = members.filter(|_| has(Extension::Transfer));
 
     // As late as possible, so that a signal ends the process even if the lab's code hangs during startup.

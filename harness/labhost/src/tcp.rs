@@ -58,50 +58,30 @@ fn poll(requests: &mut [libc::pollfd], wait: Duration) {
 mod alarm {
     use std::io;
     use std::net::{TcpListener, TcpStream};
-    use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
+
+    use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 
     /// Tells in constant time whether a listener may have callers, or a watched socket may be closed.
-    pub(crate) struct Alarm(OwnedFd);
+    pub(crate) struct Alarm(Epoll);
 
     impl Alarm {
         pub(crate) fn new(listener: &TcpListener) -> io::Result<Alarm> {
-            // SAFETY: the call takes only flags, and nothing else owns the descriptor that it returns.
-            let epoll =
-                unsafe { OwnedFd::from_raw_fd(check(libc::epoll_create1(libc::EPOLL_CLOEXEC))?) };
-            let alarm = Alarm(epoll);
-            alarm.control(libc::EPOLL_CTL_ADD, listener.as_raw_fd(), libc::EPOLLIN)?;
-            Ok(alarm)
+            let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
+            epoll.add(listener, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
+            Ok(Alarm(epoll))
         }
 
         pub(crate) fn watch(&self, tcp: &TcpStream) -> io::Result<()> {
-            self.control(libc::EPOLL_CTL_ADD, tcp.as_raw_fd(), libc::EPOLLRDHUP)
+            Ok(self.0.add(tcp, EpollEvent::new(EpollFlags::EPOLLRDHUP, 0))?)
         }
 
         pub(crate) fn forget(&self, tcp: &TcpStream) {
-            let _ = self.control(libc::EPOLL_CTL_DEL, tcp.as_raw_fd(), 0);
+            let _ = self.0.delete(tcp);
         }
 
         pub(crate) fn may_have_news(&self) -> bool {
-            let mut event = libc::epoll_event { events: 0, u64: 0 };
-            // SAFETY: `event` has room for the one event that the call may write.
-            unsafe { libc::epoll_wait(self.0.as_raw_fd(), &raw mut event, 1, 0) != 0 }
+            self.0.wait(&mut [EpollEvent::empty()], EpollTimeout::ZERO) != Ok(0)
         }
-
-        fn control(
-            &self,
-            action: libc::c_int,
-            socket: RawFd,
-            events: libc::c_int,
-        ) -> io::Result<()> {
-            let mut event = libc::epoll_event { events: events.cast_unsigned(), u64: 0 };
-            // SAFETY: both descriptors are open, and `event` outlives the call.
-            check(unsafe { libc::epoll_ctl(self.0.as_raw_fd(), action, socket, &raw mut event) })
-                .map(drop)
-        }
-    }
-
-    fn check(result: libc::c_int) -> io::Result<libc::c_int> {
-        if result < 0 { Err(io::Error::last_os_error()) } else { Ok(result) }
     }
 }
 

@@ -28,16 +28,9 @@ const GROWTH: usize = if cfg!(test) { 64 } else { 64 << 10 };
 const PIECE: usize = 2 << 20;
 
 /// The error for a file that has lost saved data.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(crate) struct Damaged(String);
-
-impl std::fmt::Display for Damaged {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Damaged {}
 
 pub(super) struct Store<F: Files> {
     pub(super) files: F,

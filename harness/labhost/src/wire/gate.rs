@@ -1,9 +1,9 @@
 //! Calls from client programs. They use the servers' port and frames, but a separate handshake, and reach only the
 //! methods that are open to them.
 
+use std::io;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::{fmt, io};
 
 use labrpc::harness::dispatch;
 use labrpc::{NoReply, Service};
@@ -98,16 +98,9 @@ impl Gate {
 }
 
 /// Why a server refused a request.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(super) struct Refused(pub(super) String);
-
-impl fmt::Display for Refused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Refused {}
 
 /// How a server has answered a handshake.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -6,7 +6,6 @@
 //! | 3, for clients | [`Hello`], whose `from` is ignored | as in version 1 |
 //! | 4 | [`Hello`], [`Introduction`] and a [`Report`] | the ID of its data folder or a [`Refusal`], and a [`Report`] |
 
-use std::fmt;
 use std::io::{self, BufRead as _};
 use std::sync::Arc;
 
@@ -67,25 +66,18 @@ struct Introduction {
     expected: Option<u64>,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, thiserror::Error)]
 pub(super) enum Refusal {
+    #[error("{0}")]
     Other(String),
     /// The caller's data folder ID differs from the one that the server has on record, or predates a
     /// [recovery]. Contains the caller's server number.
+    #[error("S{0} has lost its data")]
     CallerLostData(usize),
     /// The server's data folder ID differs from the one that the caller has on record. Contains the caller's server
     /// number.
+    #[error("it has lost its data")]
     ServerLostData(usize),
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Refusal::Other(reason) => f.write_str(reason),
-            Refusal::CallerLostData(caller) => write!(f, "S{caller} has lost its data"),
-            Refusal::ServerLostData(_) => f.write_str("it has lost its data"),
-        }
-    }
 }
 
 /// Connects to server `to`, and performs the caller's side of the handshake.
