@@ -14,6 +14,10 @@ const MAX_HEADERS: usize = 100;
 pub fn request(from: &mut impl BufRead) -> io::Result<String> {
     let (mut from, mut head) = (from.take(MAX_HEAD), Vec::new());
     while from.read_until(b'\n', &mut head)? > 0 {
+        // The limit on headers does not count leading blank lines, so each would be parsed again with every later line.
+        if head.trim_ascii().is_empty() {
+            head.clear();
+        }
         let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
         let mut request = httparse::Request::new(&mut headers);
         if request.parse(&head).map_err(invalid)?.is_complete()

@@ -98,6 +98,8 @@ fn each_port_speaks_its_protocol() {
     assert_eq!(converse(&cluster, "clients at ", commands), replies);
     let head = converse(&cluster, "metrics at ", b"HEAD /metrics HTTP/1.1\r\n\r\n");
     assert!(head.starts_with("HTTP/1.1 200") && head.ends_with(r"\r\n\r\n"), "{head}");
+    let padded = "\r\n".repeat(100_000) + "HEAD /metrics HTTP/1.1\r\n\r\n";
+    assert_eq!(converse(&cluster, "metrics at ", padded.as_bytes()), head);
     let request = b"GET /metrics?a=b HTTP/1.1\r\n\r\n";
     assert!(converse(&cluster, "metrics at ", request).contains(r"\nraftd_commands_total 7\n"));
     assert_eq!(converse(&cluster, "servers at ", request), "");
