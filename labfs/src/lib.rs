@@ -242,7 +242,7 @@ pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     let path = path.as_ref();
     let real = |path| fs::read_dir(path)?.map(|entry| Ok(entry?.file_name())).collect();
     let mut names: Vec<OsString> = on_path(Action::Read, path, real, |tree, path| tree.list(path))?;
-    names.retain(|name| name != Volume::MARK);
+    names.retain(|name| Path::new(name).file_stem() != Some(Volume::MARK.as_ref()));
     names.sort();
     Ok(names.iter().map(|name| Ok(DirEntry(path.join(name)))).collect::<Vec<_>>().into_iter())
 }

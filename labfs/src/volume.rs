@@ -120,7 +120,7 @@ fn set_rule(names: Rule, on_lost_name: Option<Arc<dyn Fn() + Send + Sync>>) {
 }
 
 impl Volume {
-    /// The name of the file by which a real server recognizes its volume. `read_dir` does not list it.
+    /// The name of the file by which a real server recognizes its volume. `read_dir` lists neither it nor its draft.
     #[doc(hidden)]
     pub const MARK: &str = "raftlab-volume";
 
