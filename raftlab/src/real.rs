@@ -182,9 +182,9 @@ fn run<S: Running>(
         stop.wait();
         gate.stop(&stopping)
     });
-    host.await_acceptance();
-    host.begin_use(labfs::Volume::real_syncs)?;
+    host.await_founders();
     marks.record()?;
+    host.begin_use(labfs::Volume::real_syncs)?;
     labfs::Volume::mount_directory(std::path::absolute(marks.files())?);
     let (me, persister) = (ServerId(config.me), Arc::clone(&host.disk));
     let server = boot(Env { me, node: Node::current(), peers: host.ends(), persister });

@@ -44,9 +44,8 @@ impl Rpc for Touch {
 
 fn start(env: Env) -> Service {
     assert!(env.peers[env.me.0].call(&Internal).is_err());
-    assert!(
-        raftlab::fs::read_dir(".").unwrap().flatten().all(|e| e.file_name() != "raftlab-volume")
-    );
+    let mut names = raftlab::fs::read_dir(".").unwrap().flatten().map(|entry| entry.file_name());
+    assert!(names.all(|name| !name.to_string_lossy().starts_with("raftlab-volume")));
     let touch =
         |Touch(name)| raftlab::fs::File::create(name.to_string()).unwrap().sync_all().unwrap();
     Service::new().on(touch).on(|Internal| ()).on(move |Swap(bytes)| {
@@ -172,7 +171,7 @@ fn data_survives_and_clients_reach_only_their_methods() {
 fn servers_without_data_cannot_start_over_together() {
     let processes = Processes::new(3, "");
     let alone = processes.start(0);
-    alone.logs("waits until");
+    alone.logs("waits for S1");
     alone.stops();
     for server in &[0, 1, 2].map(|me| processes.start(me)) {
         server.logs("serves at");
@@ -185,7 +184,7 @@ fn servers_without_data_cannot_start_over_together() {
         fs::remove_file(processes.folder.path().join(format!("cluster.S{me}.started"))).unwrap();
         processes.start(me)
     });
-    emptied[0].logs("has seen its new data folder; S2 at ");
+    emptied[0].logs("waits for S2 at ");
     assert!(processes.cluster.connect(|servers| servers[0].call(&Swap(vec![1]))).unwrap().is_err());
     let _witness = processes.start(2);
     for server in emptied {
@@ -219,26 +218,34 @@ fn a_server_that_keeps_only_files_is_refused_with_an_older_copy() {
 }
 
 #[test]
-fn a_copied_folder_waits_for_a_server_until_the_operator_gives_it_up() {
-    let processes = Processes::new(2, "");
-    let servers = [0, 1].map(|me| processes.start(me));
-    assert_eq!(processes.call(Swap(vec![1])), Ok(vec![]));
-    drop(servers);
-    let mut copy = Command::new("sh");
-    copy.args(["-ec", "cp -Rp S0 copy; rm -r S0; mv copy S0"]).current_dir(&processes.folder);
-    assert!(copy.status().unwrap().success());
+fn a_copy_of_either_folder_is_refused_until_the_operator_accepts_it() {
+    let processes = Processes::new(1, "");
+    let shell = |line| {
+        let status = Command::new("sh").args(["-ec", line]).current_dir(&processes.folder).status();
+        assert!(status.unwrap().success());
+    };
+    // The reply has the persister's value, and then the file's.
+    for (restore, copy, values) in [
+        ("rm -r S0; cp -Rp backup S0", "S0", [1, 1]),
+        ("rm -r S0/files; cp -Rp backup/files S0", "S0/files", [2, 1]),
+        ("cp -p backup/files/* S0/files", "S0/files", [2, 1]),
+    ] {
+        let server = processes.start(0);
+        processes.call(Swap(vec![1])).unwrap();
+        server.stops();
+        shell("rm -rf backup; cp -Rp S0 backup; chmod -R g+rX S0; chown -R $(id -u) S0");
+        let server = processes.start(0);
+        assert_eq!(processes.call(Swap(vec![2])), Ok(vec![1, 1]));
+        drop(server);
 
-    let server = processes.start(0);
-    server.logs("has seen its copied or restored data folder; S1");
-    let positions = || fs::metadata(processes.folder.path().join("S0/positions"))?.modified();
-    let before = positions().unwrap();
-    server.stops();
-    assert_eq!(positions().unwrap(), before, "a clean stop keeps this sign of a copy");
-    let server = processes.start(0);
-    fs::write(processes.folder.path().join("S0/accept-without-S1"), "").unwrap();
-    assert_eq!(processes.call(Swap(vec![2])), Ok(vec![1, 1]));
-    server.stops();
-    processes.start(0).logs("serves at");
+        shell(restore);
+        for reason in [&format!("{copy} was copied or restored"), "delete its file `accepted`"] {
+            processes.start(0).exits(101, reason);
+        }
+        shell("rm S0/accepted");
+        let _server = processes.start(0);
+        assert_eq!(processes.call(Swap(vec![3])), Ok(values.to_vec()));
+    }
 }
 
 #[test]
@@ -299,13 +306,21 @@ fn one_way_messages_arrive_and_lost_files_are_noticed() {
     server.logs("serves at");
     processes.cluster.connect(|servers| (0..100).for_each(|n| servers[0].send(&Touch(n)))).unwrap();
     server.stops();
-    // The fixtures of both versions of the marks. Version 1 is an empty `has-files` without a twin.
+    // The fixtures of all versions of the marks. Version 1 is an empty `has-files` without a twin.
     let marks = [files.join("raftlab-volume"), files.with_file_name("has-files")];
     fs::remove_file(&marks[0]).unwrap();
     assert_eq!(fs::read_dir(&files).unwrap().count(), 100);
     fs::write(&marks[1], "").unwrap();
     processes.start(0).logs("serves at");
-    assert_eq!(marks.map(|mark| fs::read_to_string(mark).unwrap()), ["2 S0 in \"c\"\n"; 2]);
+    let [twin, line] = marks.each_ref().map(|mark| fs::read_to_string(mark).unwrap());
+    assert_eq!(line, "2 S0 in \"c\"\n");
+    assert!(twin.starts_with("3 ") && twin.ends_with(&line[1..]), "{twin}");
+    // Version 2 has the same line in both. Beside a newer `accepted`, it comes from a backup.
+    fs::write(&marks[0], line).unwrap();
+    processes.start(0).exits(101, "S0/files was copied");
+    fs::remove_file(files.with_file_name("accepted")).unwrap();
+    fs::write(files.join("raftlab-volume.new"), "left by a crash").unwrap();
+    processes.start(0).logs("serves at");
 
     let elsewhere = files.with_file_name("elsewhere");
     fs::rename(&files, &elsewhere).unwrap();

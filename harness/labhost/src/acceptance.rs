@@ -1,172 +1,165 @@
 //! Tells a data folder that was copied or restored from one that has stayed in place.
 //!
-//! Only a peer can tell whether a copy has lost saves, and that peer may be down. So a copy takes no part until every
-//! member has accepted it. No copying tool can set a file's change time (`ctime`), which gives three signs:
+//! Peers may refuse a folder, but cannot vouch for a copy: the one that saw its later saves may be down, or have
+//! forgotten them. Only the operator knows whether a copy is the latest, and says so by deleting the file `accepted`.
 //!
-//! - The file `accepted` does not name the folder's ID and the change time of `lock`. Each start renews that time, so an
-//!   earlier run's `accepted` does not fit even if `lock` was left out of the copy.
-//! - `positions` has changed after its last write. That reveals tools that skip unchanged files, such as `rsync`, and
-//!   copies of folders from releases that had no `accepted`.
-//! - `state` has fewer saves than `positions` has recorded, because it alone was put back.
+//! That file is a *mark*. It names its own birth time, and a new file replaces it whenever the server has saved. A copy is
+//! born later, and an older mark that is written over it names another time. `chown`, `chmod` and `mv` change neither.
+//!
+//! | line | written by |
+//! | --- | --- |
+//! | `3 TIME founder` | `raftd init` |
+//! | `3 TIME ID ROLE SAVES S0 in "name"` | a server. `ROLE` is `founder` if it must have met all other founders |
+//! | `1 TIME ID`, `1 TIME founder` | release 2027.6 |
+//!
+//! In version 1, and where files have no birth time, `TIME` is the change time (`ctime`) of `lock`. No copying tool can
+//! set that, and each start renews it. A tool that skips `lock` is revealed by the times of `positions`.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use anyhow::{Result, bail};
+use parking_lot::Mutex;
 
 use crate::disk::{self, LOCK};
 use crate::positions::Positions;
+use crate::{Config, recovery};
 
-/// Holds one line: the version, the change time of `lock` or [`RENEWING`], and the folder's ID or [`FOUNDER`].
 pub(crate) const FILE: &str = "accepted";
-const VERSION: u32 = 1;
+
+/// A second mark, in the folder of `raftlab::fs`, which can be restored alone. Its version 2 named only the server.
+const VOLUME: &str = "files/raftlab-volume";
 
 /// Stands for any time while the server changes its own files, so that a crash does not make them look copied.
 const RENEWING: &str = "renewing";
-
-/// Stands for the ID from `raftd init` until the first start.
 const FOUNDER: &str = "founder";
 
-/// The prefix of the files with which an operator says that a server is gone.
-pub(crate) const WAIVER: &str = "accept-without-S";
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Acceptance {
-    Accepted,
-    /// The folder is new, or from a release before 2027.6.
-    Unrecorded,
-    Copied,
+pub(crate) struct Acceptance {
+    folder: PathBuf,
+    id: String,
+    server: String,
+    /// Whether this server takes no part until it has met all other founders of its cluster.
+    pub(crate) is_founder: bool,
+    writing: Mutex<()>,
 }
 
 impl Acceptance {
-    pub(crate) fn of(folder: &Path, id: u64, positions: &Positions) -> Acceptance {
-        let (id, time) = (id.to_string(), lock_time(folder).unwrap_or_default());
-        match fs::read_to_string(folder.join(FILE)) {
-            Ok(found) if found == line(RENEWING, &id) => Acceptance::Accepted,
-            _ if positions.looks_restored() => Acceptance::Copied,
-            Err(error) if error.kind() == ErrorKind::NotFound => Acceptance::Unrecorded,
-            Ok(found) if found == line(&time, &id) => Acceptance::Accepted,
-            Ok(found) if found == line(&time, FOUNDER) => Acceptance::Accepted,
-            _ => Acceptance::Copied,
+    pub(crate) fn new(config: &Config, id: u64, positions: &Positions) -> Acceptance {
+        let (Config { me, cluster, .. }, folder) = (config, config.data.clone());
+        let was_founder = read(&folder.join(FILE)).split(' ').nth(3) == Some(FOUNDER);
+        // After a recovery, new folders cannot be elected anyway.
+        let is_founder =
+            (positions.is_new() || was_founder) && recovery::split(cluster).1.is_none();
+        let (id, server) = (id.to_string(), format!("S{me} in {cluster:?}"));
+        Acceptance { folder, id, server, is_founder, writing: Mutex::default() }
+    }
+
+    /// Fails if the folder is a copy that the operator has not accepted.
+    pub(crate) fn check(&self, positions: &Positions) -> Result<()> {
+        let line = read(&self.folder.join(FILE));
+        let has_all_marks = line.starts_with("3 ") && !line.starts_with(&format!("3 {RENEWING} "));
+        let marks = self.marks().filter(|mark| has_all_marks || mark.ends_with(FILE));
+        let copy = marks.filter(|mark| !self.is_original(mark, positions)).last();
+        let Some(copy) = copy else { return Ok(()) };
+        if positions.is_old_copy() {
+            // Move this sign into `accepted`, or deleting that file would not accept the folder.
+            disk::replace(&self.folder, FILE, b"3 copy\n").and_then(|()| positions.save())?;
+        }
+        bail!(
+            "{} was copied or restored, and an outdated copy can undo acknowledged writes. Put the original back if you \
+             can. If you know that {} holds this server's latest data, or all servers go back to one moment, delete its \
+             file `{FILE}`",
+            copy.parent().unwrap_or(&copy).display(),
+            self.folder.display()
+        )
+    }
+
+    fn is_original(&self, mark: &Path, positions: &Positions) -> bool {
+        match read(mark).split_whitespace().collect::<Vec<_>>()[..] {
+            // The operator has deleted it, the power failed before its sync, or the folder is from before 2027.6.
+            [] => !positions.is_old_copy(),
+            [_, RENEWING, id, ..] => id == self.id,
+            ["1" | "3", time, id, ref rest @ ..] => {
+                let is_in_place = birth(mark).as_deref() == Some(time)
+                    || (lock_time(&self.folder) == time && !positions.is_backdated());
+                let saves = rest.get(1).map_or(Ok(0), |saves| saves.parse());
+                let has_state = saves.is_ok_and(|saves| positions.has_state_of(saves));
+                is_in_place && has_state && (id == self.id || positions.is_new())
+            }
+            _ => false,
         }
     }
-}
 
-fn line(time: &str, id: &str) -> String {
-    format!("{VERSION} {time} {id}\n")
-}
+    fn marks(&self) -> impl Iterator<Item = PathBuf> {
+        let volume = Some(self.folder.join(VOLUME)).filter(|mark| mark.exists());
+        volume.into_iter().chain([self.folder.join(FILE)])
+    }
 
-fn lock_time(folder: &Path) -> io::Result<String> {
-    let lock = fs::metadata(folder.join(LOCK))?;
-    Ok(format!("{}.{:09}", lock.ctime(), lock.ctime_nsec()))
+    fn claim(&self, positions: &Positions) -> String {
+        let role = if self.is_founder { FOUNDER } else { "member" };
+        format!("{} {role} {} {}", self.id, positions.saves(), self.server)
+    }
+
+    /// Makes the folder private, and records that it is accepted where it is now.
+    pub(crate) fn accept(&self, positions: &Positions) -> io::Result<()> {
+        let line = format!("3 {RENEWING} {}\n", self.claim(positions));
+        disk::replace(&self.folder, FILE, line.as_bytes())?;
+        disk::make_private(&self.folder);
+        let _ = positions.save(); // the server keeps trying, and logs the error
+        let lock = File::options().write(true).open(self.folder.join(LOCK))?;
+        lock.set_len(0)?; // renews the change time
+        lock.sync_all()?;
+        self.renew(positions, true)
+    }
+
+    /// Replaces the marks, so that every backup made until now is recognized, even if it is written back in place.
+    pub(crate) fn renew(&self, positions: &Positions, is_durable: bool) -> io::Result<()> {
+        let (_writing, claim) = (self.writing.lock(), self.claim(positions));
+        self.marks().try_for_each(|mark| write(&self.folder, &mark, &claim, is_durable))
+    }
 }
 
 /// Returns `true` if the folder holds no data, and has not just been created by `raftd init`.
 pub(crate) fn is_blank(folder: &Path) -> bool {
-    let record = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
-    disk::is_unused(folder) && !record.trim_end().ends_with(FOUNDER)
+    disk::is_unused(folder) && !read(&folder.join(FILE)).trim_end().ends_with(FOUNDER)
 }
 
 /// Records that a server may make its first start with this folder.
 pub(crate) fn record_new(folder: &Path) -> io::Result<()> {
-    record(folder, FOUNDER)
+    write(folder, &folder.join(FILE), FOUNDER, true)
 }
 
-/// Records that the folder is accepted where it is now. `change_files` may alter the change times of its files.
-pub(crate) fn renew(folder: &Path, id: u64, change_files: impl FnOnce()) -> io::Result<()> {
-    let id = id.to_string();
-    disk::replace(folder, FILE, line(RENEWING, &id).as_bytes())?;
-    change_files();
-    record(folder, &id)
+/// Returns a mark's line, which is empty if the file is missing, and invalid if it is unreadable.
+fn read(mark: &Path) -> String {
+    let is_missing = |error: io::Error| error.kind() == ErrorKind::NotFound;
+    fs::read_to_string(mark).unwrap_or_else(|error| if is_missing(error) { "" } else { "?" }.into())
 }
 
-fn record(folder: &Path, id: &str) -> io::Result<()> {
-    let lock = File::options().write(true).open(folder.join(LOCK))?;
-    lock.set_len(0)?; // renews the change time
-    lock.sync_all()?;
-    disk::replace(folder, FILE, line(&lock_time(folder)?, id).as_bytes())
-}
-
-/// Keeps waivers out of backups, where they would excuse the next copy too. An operator may create one after the wait.
-pub(crate) fn remove_waivers(folder: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        if entry.file_name().to_string_lossy().starts_with(WAIVER) {
-            fs::remove_file(entry.path())?;
-        }
+fn write(folder: &Path, mark: &Path, claim: &str, is_durable: bool) -> io::Result<()> {
+    let (mut file, draft) = disk::create_draft(mark)?;
+    let time = birth(&draft).unwrap_or_else(|| lock_time(folder));
+    file.write_all(format!("3 {time} {claim}\n").as_bytes())?;
+    // Sync afterwards, since a backup tool fails if it lists a draft that is gone before it can copy it.
+    fs::rename(draft, mark)?;
+    if is_durable {
+        file.sync_all()?;
+        File::open(mark.with_file_name("."))?.sync_all()?;
     }
     Ok(())
 }
 
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::time::{Duration, UNIX_EPOCH};
+fn birth(mark: &Path) -> Option<String> {
+    let about = fs::metadata(mark).ok()?;
+    let nanos = about.created().ok()?.duration_since(UNIX_EPOCH).ok()?.as_nanos();
+    // Elsewhere, tools can set a birth time. On Linux, some file systems renumber their files at each mount.
+    let inode = if cfg!(target_os = "linux") { 0 } else { about.ino() };
+    (nanos > 0).then(|| format!("{nanos}/{inode}"))
+}
 
-    use super::Acceptance::{Accepted, Copied, Unrecorded};
-    use super::*;
-
-    const ID: u64 = 7;
-
-    fn open(folder: &Path, saves: u64) -> Positions {
-        Positions::open(folder, 1, (saves, Arc::new(saves.into())))
-    }
-
-    fn start(folder: &Path, saves: u64) -> Acceptance {
-        Acceptance::of(folder, ID, &open(folder, saves))
-    }
-
-    fn accept(folder: &Path) {
-        std::thread::sleep(Duration::from_millis(20)); // file times are coarse
-        renew(folder, ID, || open(folder, 5).save().unwrap()).unwrap();
-    }
-
-    fn backdate(file: &Path) {
-        std::thread::sleep(Duration::from_millis(20));
-        File::open(file).unwrap().set_modified(UNIX_EPOCH).unwrap();
-    }
-
-    #[test]
-    fn each_sign_reveals_a_copy_until_it_is_accepted() {
-        let scratch = tempfile::tempdir().unwrap();
-        let folder = scratch.path();
-        fs::write(folder.join(LOCK), "").unwrap();
-        assert_eq!(start(folder, 5), Unrecorded);
-        accept(folder);
-        assert_eq!([5, 9, 4].map(|saves| start(folder, saves)), [Accepted, Accepted, Copied]);
-        assert_eq!(Acceptance::of(folder, ID + 1, &open(folder, 5)), Copied);
-
-        for name in [LOCK, "positions"] {
-            backdate(&folder.join(name));
-            assert_eq!(start(folder, 5), Copied, "{name}");
-            accept(folder);
-            assert_eq!(start(folder, 5), Accepted, "{name}");
-        }
-
-        let earlier_run = fs::read_to_string(folder.join(FILE)).unwrap();
-        accept(folder);
-        // The others are the fixtures of version 1.
-        for (record, expected) in [
-            (earlier_run.as_str(), Copied),
-            ("1 1799164800.000000001 7\n", Copied),
-            ("1 renewing 7\n", Accepted),
-        ] {
-            fs::write(folder.join(FILE), record).unwrap();
-            assert_eq!(start(folder, 5), expected, "{record}");
-        }
-    }
-
-    #[test]
-    fn a_crash_while_the_server_changes_its_files_causes_no_wait() {
-        let scratch = tempfile::tempdir().unwrap();
-        let folder = scratch.path();
-        fs::write(folder.join(LOCK), "").unwrap();
-        accept(folder);
-        let change_files = || {
-            backdate(&folder.join(LOCK));
-            backdate(&folder.join("positions"));
-            assert_eq!(start(folder, 5), Accepted);
-        };
-        renew(folder, ID, change_files).unwrap();
-    }
+fn lock_time(folder: &Path) -> String {
+    let lock = fs::metadata(folder.join(LOCK));
+    lock.map_or_default(|lock| format!("{}.{:09}", lock.ctime(), lock.ctime_nsec()))
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use raftapi::Persister;
 use raftapi::harness::Disk as _;
 
-use crate::acceptance::{self, Acceptance};
+use crate::acceptance::Acceptance;
 use crate::disk::{self, Damaged, Locked, Missing, StateFile};
 use crate::extended::Start;
 use crate::identity::Identity;
@@ -29,7 +29,6 @@ pub(crate) struct Data {
     pub(crate) identity: Identity,
     pub(crate) positions: Positions,
     pub(crate) file: StateFile,
-    /// How this process has found the folder.
     pub(crate) acceptance: Acceptance,
     /// Whether this process has found the folder unused.
     is_new: bool,
@@ -74,7 +73,7 @@ impl Data {
             );
         }
         let (positions, is_in_use) = (Positions::open(&folder, run, file.saves()), false.into());
-        let acceptance = Acceptance::of(&folder, identity.id, &positions);
+        let acceptance = Acceptance::new(config, identity.id, &positions);
         let data = Data {
             identity,
             positions,
@@ -94,26 +93,23 @@ impl Data {
     pub(crate) fn begin_use(&self) -> Result<()> {
         *self.is_in_use.lock() = true;
         self.file.recover()?;
-        self.accept()
+        let accepted = self.acceptance.accept(&self.positions);
+        accepted.with_context(|| format!("cannot write to {}", self.folder.display()))
     }
 
-    /// Makes the folder private, and then removes the signs of a copy, since a change of mode looks like one.
-    pub(crate) fn accept(&self) -> Result<()> {
-        let renewed = acceptance::renew(&self.folder, self.identity.id, || {
-            disk::make_private(&self.folder);
-            // The server keeps trying, and logs the error.
-            let _ = self.positions.save();
-        });
-        let place = self.folder.join(acceptance::FILE);
-        renewed.with_context(|| format!("cannot save {}", place.display()))
+    /// Saves the positions of the peers, and renews the folder's marks if this server may have saved.
+    pub(crate) fn checkpoint(&self, has_saved: bool) -> Result<()> {
+        let (positions, folder) = (&self.positions, self.folder.display());
+        let renewed = if has_saved { self.acceptance.renew(positions, true) } else { Ok(()) };
+        renewed.and(positions.save()).with_context(|| format!("cannot write to {folder}"))
     }
 
-    /// Saves the latest positions before a clean stop, unless that would remove a sign of a copy that is still waiting.
+    /// Makes a last checkpoint before a clean stop, unless the service has not used the folder.
     pub(crate) fn close(&self) {
         if *self.is_in_use.lock()
-            && let Err(error) = self.positions.save()
+            && let Err(error) = self.checkpoint(true)
         {
-            log::warn(&format!("cannot save the positions of its peers: {error}"));
+            log::warn(&format!("{error:#}"));
         }
     }
 

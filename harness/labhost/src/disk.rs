@@ -35,7 +35,7 @@ use raftapi::{Persister, SnapshotWrite};
 
 pub(crate) use self::access::{copy_access, create_like, make_private};
 use self::folder::Folder;
-pub(crate) use self::folder::{CURRENT, LOCK, Missing, USED};
+pub(crate) use self::folder::{CURRENT, LOCK, Missing, USED, create_draft};
 pub use self::folder::{is_unused, replace};
 pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};

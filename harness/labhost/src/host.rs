@@ -8,10 +8,9 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use labrpc::{ClientEnd, Service};
 use raftapi::harness::Disk as _;
-use raftapi::{ApplyMsg, Persister, SnapshotWrite};
+use raftapi::{ApplyMsg, Persister};
 use raftext::Extension;
 
-use crate::acceptance::{self, Acceptance, WAIVER};
 use crate::data::Data;
 use crate::extended::Start;
 use crate::log::{Complaints, TOPIC};
@@ -24,8 +23,8 @@ use crate::{Config, Event, recovery};
 /// A later verdict still stops it.
 const VERDICTS: Duration = Duration::from_secs(3);
 
-/// How often the positions of the peers are saved.
-const SAVE_POSITIONS: Duration = Duration::from_millis(100);
+/// How often the positions of the peers are saved, and the folder's marks renewed.
+const CHECKPOINT: Duration = Duration::from_millis(100);
 
 /// A server's disk and network. If it is dropped before it listens, the data folder is left as it was found.
 pub struct Host {
@@ -75,11 +74,14 @@ impl Host {
     }
 
     /// Starts to accept connections from servers, and from clients if there is a `gate`. Calls fail until
-    /// [`answer_with`](Self::answer_with) is called. Exits if a peer that is up does not accept this server's data.
+    /// [`answer_with`](Self::answer_with) is called. Exits if a peer that is up does not accept this server's data, and
+    /// otherwise fails if that data is a copy.
     pub fn listen(&self, gate: Option<Arc<Gate>>) -> Result<SocketAddr> {
         let (data, peers) = (Arc::clone(&self.data), Arc::clone(&self.peers));
         net::bind(self.address, peers.member.tls.as_ref())?;
+        // Ask first, so that the operator is not invited to accept a copy that a peer knows to be outdated.
         self.await_verdicts();
+        data.acceptance.check(&data.positions)?;
         self.is_announced.store(true, Relaxed);
         data.positions.is_probing.store(false, SeqCst);
         let address = net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
@@ -94,13 +96,6 @@ impl Host {
     /// Exits if a peer that is up does not accept this server's data.
     pub(crate) fn await_verdicts(&self) {
         let _ = self.greet_everyone(0).recv_timeout(VERDICTS);
-    }
-
-    /// Returns a copy of the disk whose saves stay in memory.
-    pub(crate) fn disk_in_memory(&self) -> Arc<Persister> {
-        let copy = Persister::new();
-        copy.save(self.disk.read_raft_state(), SnapshotWrite::Replace(self.disk.read_snapshot()));
-        Arc::new(copy)
     }
 
     /// Greets each peer in the background, and returns a channel that closes when that is over. Followers do not call
@@ -127,19 +122,26 @@ impl Host {
     /// Prepares the disk for the service. `other_syncs` counts the syncs of any files that the service keeps beside it.
     pub fn begin_use(&self, other_syncs: fn() -> u64) -> Result<()> {
         self.data.begin_use()?;
-        let (data, complaints, mut counted) = (Arc::clone(&self.data), Complaints::default(), 0);
+        let (data, is_idle) = (Arc::clone(&self.data), Arc::new(AtomicBool::new(false)));
+        let (saving, was_idle) = (Arc::clone(&data), Arc::clone(&is_idle));
+        // However old a backup of an idle server is, it has the current marks. They must change before a write is acknowledged.
+        self.disk.on_save(move |_| {
+            if was_idle.swap(false, Relaxed) {
+                let _ = saving.acceptance.renew(&saving.positions, false); // the next checkpoint repeats this
+            }
+        });
         labrt::thread::spawn(move || {
+            let (complaints, mut counted, mut saves) = (Complaints::default(), 0, 0);
             loop {
-                if let Err(error) = acceptance::remove_waivers(&data.folder) {
-                    complaints.log(format!("cannot remove the files `{WAIVER}*`: {error}"));
-                }
-                labrt::time::sleep(SAVE_POSITIONS);
-                if let Err(error) = data.positions.save() {
-                    complaints.log(format!("cannot save the positions of its peers: {error}"));
-                }
+                labrt::time::sleep(CHECKPOINT);
                 // Those files are not in the state file, so only this lets peers notice their loss.
                 if std::mem::replace(&mut counted, other_syncs()) != counted {
                     data.file.advance();
+                }
+                let has_saved = std::mem::replace(&mut saves, data.positions.saves()) != saves;
+                is_idle.store(!has_saved, Relaxed);
+                if let Err(error) = data.checkpoint(has_saved) {
+                    complaints.log(format!("{error:#}"));
                 }
             }
         });
@@ -151,40 +153,20 @@ impl Host {
         self.peers.local.get_or_init(|| service);
     }
 
-    /// Blocks until every member has accepted a folder that is new or a copy, so that a server that has lost data
-    /// cannot form a majority with servers that do not know it. The service must not run yet: its saves would hide the loss.
-    pub fn await_acceptance(&self) {
-        let (peers, data, complaints) = (&self.peers, &self.data, Complaints::default());
-        let mut awaited = peers.other_members();
-        let kind = match data.acceptance {
-            Acceptance::Accepted => return,
-            Acceptance::Copied => "copied or restored",
-            Acceptance::Unrecorded => {
-                awaited.retain(|peer| !peers.has_met(*peer));
-                "new"
+    /// Blocks until a founder has met all other founders, and then lets it call them. Otherwise, servers that have lost
+    /// their data could found the cluster again while the one that remembers them is down.
+    pub fn await_founders(&self) {
+        let (peers, complaints) = (&self.peers, Complaints::default());
+        while let awaited @ [_, ..] = &peers.awaited()[..] {
+            for &peer in awaited {
+                let Err(error) = peers.greet_once(peer) else { continue };
+                let place = peers.address(peer).map_or_default(|address| format!(" at {address}"));
+                let why = "because a new cluster needs all its servers once";
+                complaints.log(format!("waits for S{peer}{place}, {why}: {}", wire::cause(&error)));
             }
-        };
-        while !awaited.is_empty() {
-            awaited.retain(|&peer| {
-                let Err(error) = peers.greet_once(peer) else { return false };
-                let waiver = format!("{WAIVER}{peer}");
-                if data.folder.join(&waiver).exists() {
-                    tracing::warn!(target: TOPIC, "goes on without the verdict of S{peer}");
-                    return false;
-                }
-                let place = peers.address(peer).map(|address| format!(" at {address}"));
-                let (place, cause) = (place.unwrap_or_default(), wire::cause(&error));
-                complaints.log(format!(
-                    "waits until every server has seen its {kind} data folder; S{peer}{place}: {cause}"
-                ));
-                complaints.log(format!(
-                    "can go on without S{peer} if that server is gone for good, but may then undo acknowledged writes: \
-                     create the file `{waiver}` in its data folder"
-                ));
-                labrt::time::sleep(Duration::from_millis(50));
-                true
-            });
+            labrt::time::sleep(Duration::from_millis(50));
         }
+        peers.is_mute.fetch_and(!self.data.acceptance.is_founder, Relaxed);
     }
 }
 

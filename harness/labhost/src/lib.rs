@@ -16,7 +16,7 @@
 //! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
 //!   [`tls`].
 //! - [`disk`] writes Raft's persistent state and snapshots to disk. `data` stops a server that has
-//!   lost some of it, `acceptance` holds back a copy, and `recovery` rebuilds a cluster from one folder.
+//!   lost some of it, `acceptance` refuses a copy, and `recovery` rebuilds a cluster from one folder.
 //! - [`resp`] implements the Redis protocol for clients, and [`http`] serves the metrics.
 //! - [`extended`] supports Lab 6 solutions: reads that bypass the log, batches and membership
 //!   changes.

@@ -68,6 +68,8 @@ impl Metrics {
             let answers = u8::from(self.peers.is_reachable(server.0));
             format!("follower_{server}:match_index={stored},lag={lag},answers={answers}\r\n")
         });
+        let awaited =
+            self.peers.awaited().into_iter().map(|peer| format!("waits_for_S{peer}:1\r\n"));
         format!(
             "# Server\r\nredis_version:{REDIS_VERSION}\r\narch_bits:{}\r\n\r\n\
              # Cluster\r\ncluster_enabled:0\r\n\r\n\
@@ -75,7 +77,7 @@ impl Metrics {
             usize::BITS,
             lines.concat(),
             role.info(ServerId(self.peers.member.me), self.peers.steady_caller()),
-            followers.collect::<String>()
+            followers.chain(awaited).collect::<String>()
         )
     }
 

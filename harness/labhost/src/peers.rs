@@ -77,7 +77,7 @@ impl Peers {
     ) -> Arc<Peers> {
         let peers = Peers {
             member,
-            is_mute: data.identity.is_copying().into(),
+            is_mute: (data.identity.is_copying() || data.acceptance.is_founder).into(),
             data,
             timeout,
             others: (0..count).map(|_| Mutex::default()).collect(),
@@ -98,8 +98,8 @@ impl Peers {
 
     /// Updates each server's address and membership to match `configuration`, and greets the members.
     ///
-    /// Some could not be greeted at the start. The others learn this server's position, so they can refuse an older copy
-    /// of its folder, which would not know that it must also ask the new members.
+    /// Some could not be greeted at the start. The others learn this server's position, so they can refuse a snapshot of
+    /// its disk, which would not know that it must also ask the new members.
     pub(crate) fn follow(&self, configuration: &Configuration) {
         // A server that is joining the cluster starts with an empty configuration. Ignore it, and keep the current
         // addresses and members.
@@ -128,9 +128,10 @@ impl Peers {
         }
     }
 
-    pub(crate) fn other_members(&self) -> Vec<usize> {
-        let others = (0..self.others.len()).filter(|server| *server != self.member.me);
-        others.filter(|server| self.others[*server].lock().is_member).collect()
+    /// Returns the founders that this server must meet before it takes part.
+    pub(crate) fn awaited(&self) -> Vec<usize> {
+        let founders = (0..self.member.size).filter(|_| self.data.acceptance.is_founder);
+        founders.filter(|&server| server != self.member.me && !self.has_met(server)).collect()
     }
 
     pub(crate) fn address(&self, server: usize) -> Option<Address> {

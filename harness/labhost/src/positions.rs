@@ -12,7 +12,7 @@
 //! file counts only if the stamp is also in the file `used`, which such a backup empties. The position only tells
 //! that the folder [was restored](crate::acceptance), and must not invalidate the file: a backup of a running server copies
 //! its files at different moments, and such backups are the ones to refuse. Release 2027.3 reads only the first frame, so a
-//! downgraded server still remembers its peers.
+//! downgraded server still remembers its peers. Version 3 has the same fields, and means that a missing `accepted` was deleted.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -29,7 +29,7 @@ use crate::disk::{CURRENT, USED, create_like};
 use crate::frame;
 
 const FILE: &str = "positions";
-const VERSION: u64 = 2;
+const VERSION: u64 = 3;
 
 /// The most by which a write leaves a file's change time ahead of its modification time, in milliseconds.
 const SAME_TIME_MS: i64 = 50;
@@ -73,6 +73,8 @@ pub(crate) struct Positions {
     seen: Mutex<Seen>,
     /// This server's position according to the file, when the process started.
     recorded: u64,
+    /// Whether that file was from a release before 2027.7.
+    is_old: bool,
     /// What this process has last written.
     saved: Mutex<Option<(Seen, u64)>>,
 }
@@ -85,7 +87,7 @@ impl Positions {
     ) -> Positions {
         let stamp = read_stamp(folder).unwrap_or(run);
         let bytes = fs::read(folder.join(FILE)).unwrap_or_default();
-        let (seen, recorded) = parse(&bytes, stamp).unwrap_or_default();
+        let (seen, recorded, is_old) = parse(&bytes, stamp).unwrap_or_default();
         Positions {
             folder: folder.to_owned(),
             stamp,
@@ -94,19 +96,34 @@ impl Positions {
             durable,
             is_probing: true.into(),
             recorded,
+            is_old,
             saved: Mutex::default(),
             seen: Mutex::new(seen),
         }
     }
 
-    /// Returns `true` if the state file is older than this file, or a tool has set this file's modification time back.
-    pub(crate) fn looks_restored(&self) -> bool {
-        let is_backdated = fs::metadata(self.folder.join(FILE)).is_ok_and(|file| {
+    /// Returns `true` if the service had saved nothing when the process started. Creating the state file is one save.
+    pub(crate) fn is_new(&self) -> bool {
+        self.start <= 1
+    }
+
+    /// Returns `false` if the state file started with fewer than `saves`, or than this file has recorded.
+    pub(crate) fn has_state_of(&self, saves: u64) -> bool {
+        self.start >= self.recorded.max(saves)
+    }
+
+    /// Returns `true` if a tool has set this file's modification time back, or has changed its owner or mode.
+    pub(crate) fn is_backdated(&self) -> bool {
+        fs::metadata(self.folder.join(FILE)).is_ok_and(|file| {
             let (seconds, nanos) =
                 (file.ctime() - file.mtime(), file.ctime_nsec() - file.mtime_nsec());
             1000 * seconds + nanos / 1_000_000 > SAME_TIME_MS
-        });
-        is_backdated || self.start < self.recorded
+        })
+    }
+
+    /// Returns `true` if this file alone reveals a copy from an earlier release, which may never have had `accepted`.
+    pub(crate) fn is_old_copy(&self) -> bool {
+        self.is_old && (self.is_backdated() || !self.has_state_of(0))
     }
 
     pub(crate) fn saves(&self) -> u64 {
@@ -156,16 +173,14 @@ fn read_stamp(folder: &Path) -> Option<u64> {
     fs::read_to_string(folder.join(USED)).ok()?.parse().ok()
 }
 
-/// Returns the positions of the peers and of this server. Returns `None` if the file is damaged, or does not belong to a
-/// folder with this stamp.
-fn parse(bytes: &[u8], stamp: u64) -> Option<(Seen, u64)> {
+/// Returns the positions of the peers and of this server, and whether the version is an old one. Returns `None` if the
+/// file is damaged, or does not belong to a folder with this stamp.
+fn parse(bytes: &[u8], stamp: u64) -> Option<(Seen, u64, bool)> {
     let (mut rest, mut seen, mut body) = (bytes, Vec::new(), Vec::new());
     frame::read(&mut rest, bytes.len(), &mut seen).ok().filter(|number| *number == 1)?;
-    let (its_stamp, saves) = match frame::read(&mut rest, bytes.len(), &mut body) {
-        Ok(VERSION) => labgob::from_bytes(&body).ok()?,
-        _ => (stamp, 0),
-    };
-    (its_stamp == stamp).then_some((labgob::from_bytes(&seen).ok()?, saves))
+    let version = frame::read(&mut rest, bytes.len(), &mut body).unwrap_or(1);
+    let (its_stamp, saves) = if version > 1 { labgob::from_bytes(&body).ok()? } else { (stamp, 0) };
+    (its_stamp == stamp).then_some((labgob::from_bytes(&seen).ok()?, saves, version < VERSION))
 }
 
 #[cfg(test)]
@@ -178,6 +193,9 @@ mod tests {
     /// The fixture of version 2: the same, with stamp 1, in a folder that had made 50 saves.
     const STAMPED: &[u8] =
         b"\x06\0\0\0\x01\0\0\0\0\0\0\0\xda\xdcTX\x01\x09\x07\xfb\x2c\x01\x02\0\0\0\x02\0\0\0\0\0\0\0\x96\x0d\xec\xe5\x01\x32";
+    /// The fixture of version 3, with the same contents.
+    const LATEST: &[u8] =
+        b"\x06\0\0\0\x01\0\0\0\0\0\0\0\xda\xdcTX\x01\x09\x07\xfb\x2c\x01\x02\0\0\0\x03\0\0\0\0\0\0\0\xa8\x66\x2e\x0a\x01\x32";
 
     #[test]
     fn a_server_is_behind_only_what_was_seen_in_an_earlier_run() {
@@ -190,8 +208,8 @@ mod tests {
             witness.see(9, Position { run: 7, saves });
         }
         witness.save().unwrap();
-        assert_eq!(fs::read(ours.path().join(FILE)).unwrap(), STAMPED);
-        assert!(STAMPED.starts_with(SAVED), "release 2027.3 can read it");
+        assert_eq!(fs::read(ours.path().join(FILE)).unwrap(), LATEST);
+        assert!(LATEST.starts_with(SAVED), "release 2027.3 can read it");
 
         let witness = start(ours.path(), 2, 50).report(Some(9));
         let is_behind =
@@ -201,6 +219,8 @@ mod tests {
         // A backup of a running server may have an older or a newer state file.
         let seen = |saves| start(ours.path(), 3, saves).report(Some(9)).seen.saves;
         assert_eq!([seen(49), seen(1000)], [300, 300]);
+        fs::write(ours.path().join(FILE), STAMPED).unwrap();
+        assert_eq!(seen(50), 300);
         // A backup from an older release is unpacked over the folder.
         fs::write(ours.path().join(USED), "").unwrap();
         assert_eq!(seen(1000), 0);
@@ -210,7 +230,7 @@ mod tests {
 
     #[test]
     fn a_damaged_file_accuses_nobody() {
-        for bytes in mutations(&[SAVED.into(), STAMPED.into()]) {
+        for bytes in mutations(&[SAVED.into(), STAMPED.into(), LATEST.into()]) {
             assert_eq!(parse(&bytes, 1).is_some(), bytes.starts_with(SAVED));
         }
     }

@@ -21,7 +21,7 @@ use std::time::UNIX_EPOCH;
 use anyhow::{Context as _, Result, ensure};
 use labrt::node::Node;
 use raftapi::harness::system::System;
-use raftapi::{ServerId, Term};
+use raftapi::{Persister, ServerId, SnapshotWrite, Term};
 
 use self::view::{Log, is_candidate, shows_entries};
 use crate::disk::{self, CURRENT, copy_access, create_like};
@@ -131,7 +131,7 @@ pub fn recover(system: System, lab6: Option<Lab6>, config: Config) -> Result<Str
         }
         renamed?;
         identity.forget_peers().context("cannot save `identity`")?;
-        host.data.accept()?;
+        host.data.acceptance.accept(&host.data.positions).context("cannot save `accepted`")?;
         let warning = log.last.map_or(format!("\nWarning: {NO_LOG}."), |_| String::new());
         let flag = if identity.is_extended { "" } else { " --no-extensions" };
         Ok(format!(
@@ -160,8 +160,10 @@ fn examine(
         ensure!(!disk::is_unused(&config.data), "{place} holds no data");
         let mut host = Host::open(&config, Start::AsBefore, lab6.map(|lab6| lab6.parts), remedy)?;
         exit_on_panic(&host, &config.data);
-        host.disk = host.disk_in_memory();
-        let (saved, has_snapshot) = (host.disk.read_raft_state(), host.disk.snapshot_size() > 0);
+        let (saved, snapshot) = (host.disk.read_raft_state(), host.disk.read_snapshot());
+        let has_snapshot = !snapshot.is_empty();
+        host.disk = Arc::new(Persister::new());
+        host.disk.save(saved.clone(), SnapshotWrite::Replace(snapshot));
         host.peers.is_mute.store(true, Relaxed);
         let lab6 = lab6.filter(|_| host.data.identity.is_extended);
         let server = start_server(system, lab6, &host, None).0;

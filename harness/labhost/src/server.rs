@@ -5,14 +5,12 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use labrpc::harness::{Transport, client_end};
-use labrpc::{NoReply, Service};
-use labrt::node::Node;
+use labrpc::Service;
 use raftapi::harness::system::{RaftServer, System};
 use raftapi::{RaftView, Term};
-use raftext::{Configuration, Extension, Options};
+use raftext::{Extension, Options};
 
-use crate::acceptance::{self, Acceptance};
+use crate::acceptance;
 use crate::clients::Clients;
 use crate::departures::Departures;
 use crate::executor::{Executor, NewClerk};
@@ -86,7 +84,7 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
          `raftd recover` has told you to, create the folder with `raftd init`. {remedy}",
         config.data.display()
     );
-    let host = Host::open(config, start, lab6.map(|lab6| lab6.parts), &remedy)?;
+    let host = Arc::new(Host::open(config, start, lab6.map(|lab6| lab6.parts), &remedy)?);
     let (peers, tls) = (&host.peers, host.peers.member.tls.clone());
     let is_alone = peers.member.size == 1 && host.data.identity.is_copying();
     ensure!(!is_alone, "this server would lead without the recovered data: start it with `--join`");
@@ -97,22 +95,23 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
     }
     let for_servers = host.listen(None)?;
     let lab6 = lab6.filter(|_| host.data.identity.is_extended);
-    if host.data.acceptance == Acceptance::Copied {
-        if config.supervised {
-            Event::Waiting(for_servers).print();
-        }
-        if let Some(members) = lab6.and_then(|lab6| saved_members(lab6, &host)) {
-            peers.follow(&members);
-        }
-        host.await_acceptance();
-    }
     host.begin_use(|| 0)?;
     let has = |part| lab6.is_some_and(|lab6| lab6.parts.contains(&part));
     let limit = Some(config.max_raft_state.unwrap_or(Config::MAX_RAFT_STATE)).filter(|n| *n > 0);
     let (server, service, members) = start_server(system, lab6, &host, limit);
     let last = server.view().map(|view| format!(", with a log that ends at {}", view.last()));
     tracing::info!(target: TOPIC, "starts in {}{}", server.get_state().0, last.unwrap_or_default());
-    host.answer_with(service);
+    // A founder's Raft neither calls nor answers while it waits, so clients find a server without a majority.
+    let founder = Arc::clone(&host);
+    let take_part = move || {
+        founder.await_founders();
+        founder.answer_with(service);
+    };
+    if peers.awaited().is_empty() {
+        take_part();
+    } else {
+        spawn_task(Box::new(take_part));
+    }
     let (watched, known, is_supervised) = (server.clone(), Arc::clone(peers), config.supervised);
 
     let new_clerk = lab6.and_then(|lab6| lab6.batch_clerk).map(NewClerk::Batch);
@@ -210,29 +209,6 @@ pub(crate) fn start_server(
     let handler = Arc::clone(&members);
     let service = server.service().on(move |request| handler.step(&request));
     (Running::Extended(server), service, Some(members))
-}
-
-/// Returns the members according to the saved log. Only the solution can decode that, so it runs briefly on a copy.
-fn saved_members(lab6: Lab6, host: &Host) -> Option<Configuration> {
-    struct Nowhere;
-    impl Transport for Nowhere {
-        fn call(&self, _: &str, _: &[u8]) -> Result<Vec<u8>, NoReply> {
-            labrt::time::sleep(POLL);
-            Err(NoReply)
-        }
-    }
-    let startup = Startup {
-        peers: host.ends().iter().map(|_| client_end("nowhere", Arc::new(Nowhere))).collect(),
-        me: host.peers.member.me,
-        persister: host.disk_in_memory(),
-        max_raft_state: None,
-        options: Options::new(host.peers.member.size),
-        relay: Arc::default(),
-    };
-    let node = Node::new("copy");
-    let view = node.run(|| (lab6.server)(startup).extended_view());
-    node.kill();
-    Some(view.ok()??.configuration)
 }
 
 fn shut_down(successors: Option<Arc<Members>>, clients: &Clients, host: &Host) -> ! {

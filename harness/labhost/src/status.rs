@@ -11,8 +11,6 @@ use serde::{Deserialize, Serialize};
 pub enum Event {
     /// The server is listening on these addresses, for peers and for clients respectively.
     Ready(SocketAddr, SocketAddr),
-    /// The server listens for peers on this address, but is not ready until they have accepted its data folder.
-    Waiting(SocketAddr),
     /// The server's status has changed.
     Status(Status),
     /// Raft has delivered a command to the service. Holds the command's log index and its CRC-32 checksum.

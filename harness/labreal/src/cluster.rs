@@ -236,7 +236,7 @@ impl Cluster {
             let known = &mut self.state.lock().servers[server];
             known.paused = signal == Signal::SIGSTOP;
             if signal == Signal::SIGKILL {
-                (known.addresses, known.waits_at) = (None, None);
+                known.addresses = None;
             }
             // The PID cannot have been reused, because the child has not been reaped yet.
             let _ = signal::kill(Pid::from_raw(child.id().cast_signed()), signal);

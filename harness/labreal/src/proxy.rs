@@ -11,7 +11,7 @@ use labhost::{frame, wire};
 use labstress::real::Link;
 
 use crate::random;
-use crate::state::{Server, Shared};
+use crate::state::Shared;
 
 /// The timeout for the proxy's connections. It is longer than the time for which servers keep an idle connection open.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -24,8 +24,7 @@ pub(crate) fn start(state: Shared, from: usize, to: usize) -> Result<SocketAddr>
 }
 
 fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io::Result<()> {
-    let Server { addresses, waits_at, .. } = state.lock().servers[to];
-    let address = addresses.map(|(peers, _)| peers).or(waits_at).ok_or(ErrorKind::NotConnected)?;
+    let (address, _) = state.lock().servers[to].addresses.ok_or(ErrorKind::NotConnected)?;
     let server = &mut net::connect(address, None, TIMEOUT)?;
     caller.get_mut().socket().set_idle_limit(Some(TIMEOUT))?;
     let mut is_handshake = true;

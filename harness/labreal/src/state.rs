@@ -54,9 +54,6 @@ pub(crate) struct State {
 pub(crate) struct Server {
     /// The addresses on which the server listens for peers and for clients, in that order; `None` while it is down.
     pub(crate) addresses: Option<(SocketAddr, SocketAddr)>,
-    /// The address on which the server listens for peers while it waits for them to accept its data folder.
-    #[serde(skip)]
-    pub(crate) waits_at: Option<SocketAddr>,
     pub(crate) paused: bool,
     pub(crate) status: Status,
     /// The last status that any of the server's processes reported. A process can end before it reports one.
@@ -102,10 +99,6 @@ impl State {
         let failure = match event {
             Event::Ready(servers, clients) => {
                 self.servers[me].addresses = Some((servers, clients));
-                return;
-            }
-            Event::Waiting(address) => {
-                self.servers[me].waits_at = Some(address);
                 return;
             }
             Event::Status(status) => {

@@ -10,26 +10,24 @@ use std::process::Command;
 use labhost::frame;
 use labreal::Cluster;
 
+use crate::copies::accept;
 use crate::members::member;
-use crate::{RAFTD, call, cluster, eventually, extended, options, raftd};
+use crate::{RAFTD, call, cluster, eventually, extended, figure, founded, options, raftd};
 
 pub(crate) fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     files.map(|file| (file.clone(), fs::read(file).unwrap())).collect()
 }
 
-/// Starts three servers, and waits until each has recorded S0.
+/// Starts three servers that know each other, and writes a key.
 fn acquainted(name: &str) -> Cluster {
     let cluster = cluster(name, 3);
     call(&cluster, 0, &["SET", "k", "old"]);
-    for server in [1, 2] {
-        eventually(|| fs::read_to_string(cluster.path(server, "/identity")).ok()?.find("\"0\":"));
-    }
     cluster
 }
 
 /// Starts S0, and returns its last words.
-fn refusal(cluster: &Cluster) -> String {
+pub(crate) fn refusal(cluster: &Cluster) -> String {
     cluster.revive(0).unwrap();
     let words = eventually(|| cluster.ensure_running().err()).to_string();
     cluster.kill(0);
@@ -37,18 +35,9 @@ fn refusal(cluster: &Cluster) -> String {
 }
 
 /// Runs a line of the shell in the cluster's folder.
-fn shell(cluster: &Cluster, line: &str) {
+pub(crate) fn shell(cluster: &Cluster, line: &str) {
     let folder = cluster.path(0, "").with_file_name("");
     assert!(Command::new("sh").args(["-ec", line]).current_dir(folder).status().unwrap().success());
-}
-
-/// Starts S0, and waits until it asks for the verdict of `peer`.
-fn waits_for(cluster: &Cluster, peer: usize) {
-    fs::write(cluster.path(0, ".log"), "").unwrap();
-    cluster.revive(0).unwrap();
-    let advice = format!("accept-without-S{peer}");
-    eventually(|| fs::read_to_string(cluster.path(0, ".log")).unwrap().find(&advice));
-    assert_eq!(cluster.address(0), None);
 }
 
 #[test]
@@ -105,11 +94,14 @@ fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
     let state = cluster.path(1, "/state");
     restore(&old[0]);
     fs::write(&state, &middle[1][&state]).unwrap();
+    cluster.servers().for_each(|server| accept(&cluster, server));
     cluster.revive(1).unwrap();
+    eventually(|| cluster.address(1));
     assert!(refusal(&cluster).contains("older copy"));
 
     cluster.kill_all();
     old.iter().for_each(restore);
+    cluster.servers().for_each(|server| accept(&cluster, server));
     cluster.heal().unwrap();
     assert_eq!(call(&cluster, 0, &["GET", "k"]), "old");
 }
@@ -117,8 +109,9 @@ fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
 #[test]
 fn a_folder_that_was_moved_can_be_put_back() {
     let cluster = acquainted("moved");
-    // S1 must not take the empty folder for S0's, even if it has never met S0.
+    // S1 must not take the empty folder for S0's, even if it has never met S0, like a founder from an earlier release.
     cluster.kill_all();
+    accept(&cluster, 1);
     let file = cluster.path(1, "/identity");
     let mut identity: serde_json::Value =
         serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
@@ -237,7 +230,7 @@ fn an_interrupted_init_can_be_repeated() {
     assert_eq!(names, [folder.join("accepted"), folder.join("lock")]);
 }
 
-/// A copy from before the change would ask only the old members, so they must know that it is out of date.
+/// A disk's snapshot from before the change would ask only the old members, so they must know that it is out of date.
 #[test]
 fn a_change_of_members_tells_followers_of_each_others_saves() {
     let cluster = extended("grown", 4, 1);
@@ -262,54 +255,52 @@ fn a_change_of_members_tells_followers_of_each_others_saves() {
 }
 
 #[test]
-fn a_copy_saves_nothing_until_the_only_witness_is_back() {
-    let cluster = acquainted("witness");
+fn founders_wait_for_each_other_but_answer_ping() {
+    let cluster = cluster("founders", 3);
     cluster.kill_all();
-    shell(&cluster, "rm -rf backup; cp -Rp S0 backup");
-    for server in [0, 1] {
+    shell(&cluster, "rm -r S0 S1 S2; : > S0.log");
+    for server in cluster.servers() {
+        assert_eq!(raftd(&["init", cluster.path(server, ".toml").to_str().unwrap()]), "");
+    }
+    // Two are a majority, and a restart does not end their wait, although they have saved the terms of their elections.
+    for _ in 0..2 {
+        cluster.kill_all();
+        for server in [0, 1] {
+            cluster.revive(server).unwrap();
+            assert_eq!(call(&cluster, server, &["PING"]), "PONG");
+        }
+        let term = figure(&cluster, 0, "term");
+        eventually(|| (figure(&cluster, 0, "term") > term + 2).then_some(()));
+        assert_eq!((cluster.leader(), figure(&cluster, 0, "waits_for_S2")), (None, 1));
+    }
+    eventually(|| fs::read_to_string(cluster.path(0, ".log")).ok()?.find("waits for S2 at"));
+
+    cluster.revive(2).unwrap();
+    let cluster = founded(cluster);
+    cluster.kill_all();
+    for server in [1, 2] {
         cluster.revive(server).unwrap();
     }
-    call(&cluster, 0, &["SET", "k", "new"]);
-    cluster.kill(0);
-    cluster.pause(1);
-    shell(&cluster, "rm -r S0; cp -Rp backup S0");
-    let state = || fs::read(cluster.path(0, "/state")).unwrap();
-    let before = state();
-    cluster.revive(2).unwrap();
-    for _ in 0..2 {
-        waits_for(&cluster, 1);
-        cluster.kill(0);
-    }
-    cluster.revive(1).unwrap();
-    assert!(refusal(&cluster).contains("older copy"));
-    assert!(state() == before);
+    call(&cluster, 1, &["SET", "k", "v"]);
 }
 
+/// A script runs `raftd init` before each start, and two volumes are not mounted yet.
 #[test]
-fn a_moved_server_waits_once_and_only_for_members_that_are_not_gone() {
-    let cluster = extended("copied", 3, 0);
-    cluster.kill(2);
-    member(&cluster, &["remove", "2"]);
-    call(&cluster, 0, &["SET", "k", "v"]);
+fn a_majority_that_has_lost_its_folders_cannot_found_the_cluster_again() {
+    let cluster = acquainted("refounded");
     cluster.kill_all();
-    let copy = "cp -Rp S0 copy; rm -r S0; mv copy S0";
-    shell(&cluster, copy);
-    waits_for(&cluster, 1);
-    cluster.revive(1).unwrap();
-    assert_eq!(call(&cluster, 0, &["GET", "k"]), "v");
-
-    cluster.kill_all();
-    shell(&cluster, copy);
-    waits_for(&cluster, 1);
-    // The second waiver comes too late. Neither may stay, or it would get into a backup.
-    let waiver = cluster.path(0, "/accept-without-S1");
-    for _ in 0..2 {
-        fs::write(&waiver, "").unwrap();
-        eventually(|| cluster.address(0).filter(|_| !waiver.exists()));
+    shell(&cluster, "rm -r S1 S2");
+    for server in [1, 2] {
+        assert_eq!(raftd(&["init", cluster.path(server, ".toml").to_str().unwrap()]), "");
+        cluster.revive(server).unwrap();
     }
-    cluster.kill(0);
+    eventually(|| (figure(&cluster, 1, "term") > 2).then_some(()));
+    assert_eq!(cluster.leader(), None);
     cluster.revive(0).unwrap();
-    eventually(|| cluster.address(0));
+    for _ in [1, 2] {
+        let words = eventually(|| cluster.ensure_running().err()).to_string();
+        assert!(words.contains("S0 reports that") && words.contains("different data"), "{words}");
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod copies;
 mod folders;
 mod libraries;
 mod members;
@@ -24,13 +25,21 @@ use labstress::real::{Link, Op, RealTest, Schedule, Step, follow};
 const RAFTD: &str = env!("CARGO_BIN_EXE_raftd");
 
 fn cluster(name: &str, servers: usize) -> Cluster {
-    Cluster::start_empty(options(name, servers)).unwrap()
+    founded(Cluster::start_empty(options(name, servers)).unwrap())
 }
 
 /// Starts a cluster that uses the extensions of Lab 6. The last `spares` servers wait to be added.
 fn extended(name: &str, servers: usize, spares: usize) -> Cluster {
     let options = Options { checked: false, ..options(name, servers) };
-    Cluster::start_with_spares(options, spares).unwrap()
+    founded(Cluster::start_with_spares(options, spares).unwrap())
+}
+
+/// Waits until the founders have met each other, after which any of them may be killed.
+fn founded(cluster: Cluster) -> Cluster {
+    for server in cluster.servers().filter(|_| cluster.servers().len() > 1) {
+        eventually(|| (!call(&cluster, server, &["INFO"]).contains("waits_for")).then_some(()));
+    }
+    cluster
 }
 
 /// Sends a command to a server on a new connection.
@@ -155,7 +164,9 @@ fn a_power_loss_drops_a_save_that_was_not_synced() {
     let file = cluster.path(0, "/state");
     let before = fs::read(&file).unwrap();
     call(&["SET", "k", "cached"]);
-    // Puts the mark back to where it is until the sync returns.
+    cluster.kill(0);
+    // Puts the mark back to where it is until the sync returns. `accepted` would not know of that save yet.
+    copies::accept(&cluster, 0);
     fs::File::options().write(true).open(file).unwrap().write_all(&before[..24]).unwrap();
     trial::run(&cluster, &Schedule(vec![(0, Step::PowerLoss)])).unwrap();
     cluster.heal().unwrap();

@@ -6,6 +6,7 @@
 //! | `files` | `has-files`, in the data folder, with a twin in `files` that the service does not see |
 //!
 //! Each holds one line that names the server. Before 2027.6 there was only `has-files`, and it was empty.
+//! The [`Host`](labhost::Host) then keeps rewriting the twin, with more words before the name, to recognize a copy of `files`.
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -39,9 +40,13 @@ impl Marks {
             marks.started.display()
         );
         let (files, mark) = (marks.files(), fs::read(marks.data.join(HAS_FILES)));
-        let twin = fs::read(files.join(Volume::MARK)).unwrap_or_default();
+        // A power failure can leave the twin empty.
+        let has_twin = |name: &[u8]| {
+            fs::read(files.join(Volume::MARK))
+                .is_ok_and(|twin| twin.is_empty() || twin.ends_with(name))
+        };
         ensure!(
-            mark.ok().is_none_or(|mark| files.is_dir() && (mark.is_empty() || mark == twin)),
+            mark.ok().is_none_or(|mark| files.is_dir() && mark.get(1..).is_none_or(has_twin)),
             "{} is missing, or lacks this server's file `{}`. If it was moved or is not mounted, put it back",
             files.display(),
             Volume::MARK
@@ -55,13 +60,13 @@ impl Marks {
 
     /// Creates `files`, and records that both folders are in use. Each mark comes after what it vouches for.
     pub(super) fn record(&self) -> Result<()> {
-        let files = self.files();
+        let (files, twin) = (self.files(), self.files().join(Volume::MARK));
         fs::DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(&files)
             .and_then(|()| fs::File::open(&self.data)?.sync_all())
-            .and_then(|()| self.put(&files.join(Volume::MARK)))
+            .and_then(|()| if twin.exists() { Ok(()) } else { self.put(&twin) })
             .and_then(|()| self.put(&self.data.join(HAS_FILES)))
             .with_context(|| files.display().to_string())?;
         // The cluster file may be in a read-only folder, which must not prevent a start.

@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use std::path::Path;
 
 /// How the names of a server's files begin, if they are not one of `OWN_NAMES`.
-const OWN_PREFIXES: [&str; 3] = ["state.new", "before-recovery", crate::acceptance::WAIVER];
+const OWN_PREFIXES: [&str; 2] = ["state.new", "before-recovery"];
 const OWN_NAMES: [&str; 8] =
     ["state", "identity", "positions", "accepted", "used", "lock", "files", "has-files"];
 

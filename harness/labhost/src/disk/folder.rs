@@ -27,14 +27,19 @@ pub fn is_unused(folder: &Path) -> bool {
 
 /// Replaces or creates a small file, atomically and durably.
 pub fn replace(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let (path, draft) = (folder.join(name), folder.join(format!("{name}.new")));
-    let model = if path.exists() { name } else { CURRENT };
-    let _ = fs::remove_file(&draft);
-    let mut file = create_like(&draft, &folder.join(model))?;
+    let path = folder.join(name);
+    let (mut file, draft) = create_draft(&path)?;
     let written = file.write_all(bytes).and_then(|()| file.sync_all());
     written.inspect_err(|_| _ = fs::remove_file(&draft))?;
     fs::rename(draft, path)?;
     File::open(folder)?.sync_all()
+}
+
+/// Creates the file that will replace `path`, with the owner and mode of that file, or else of the state file.
+pub(crate) fn create_draft(path: &Path) -> io::Result<(File, PathBuf)> {
+    let (draft, state) = (path.with_added_extension("new"), path.with_file_name(CURRENT));
+    let _ = fs::remove_file(&draft);
+    Ok((create_like(&draft, if path.exists() { path } else { &state })?, draft))
 }
 
 /// Opens `lock` or `used`. A new one is like the state file, but its owner can write to it even in a read-only backup.
