@@ -130,19 +130,11 @@ fn discard_boxed(crashed: NodeId, value: Box<dyn Any>) {
 /// Drops the job of a task that cannot start. Its destructors may spawn tasks in turn, but at a depth of four such a job is
 /// leaked: a pool that replaces its workers in `Drop` would otherwise recurse forever.
 pub(crate) fn refuse(job: backend::Job) {
-    struct Leave;
-
-    impl Drop for Leave {
-        fn drop(&mut self) {
-            REFUSING.set(REFUSING.get().saturating_sub(1));
-        }
-    }
-
     if REFUSING.get() == 4 {
         return mem::forget(job);
     }
     REFUSING.set(REFUSING.get() + 1);
-    let _leave = Leave;
+    let _leave = mem::DropGuard::new((), |()| REFUSING.set(REFUSING.get().saturating_sub(1)));
     drop(job);
 }
 
