@@ -2,7 +2,7 @@ use std::any::type_name;
 
 use serde::Serialize;
 
-use crate::sink;
+use crate::sink::{self, Variants};
 
 /// Initial capacity, in bytes. Most messages of the labs fit, so they need only one allocation.
 const FIRST_ALLOCATION: usize = 64;
@@ -19,11 +19,14 @@ pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     encoder.finish()
 }
 
-/// Like [`to_bytes`], but returns the reason for which that would panic.
+/// Like [`to_bytes`], but returns the reason for which that would panic. Adds the value's variants to `variants`.
 #[doc(hidden)]
-pub fn try_to_bytes<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, String> {
+pub fn try_to_bytes<T: Serialize + ?Sized>(
+    value: &T,
+    variants: Option<&mut Variants>,
+) -> Result<Vec<u8>, String> {
     let mut output = Encoder::new().output;
-    sink::write(value, &mut output)?;
+    sink::write(value, &mut output, variants)?;
     Ok(output)
 }
 
@@ -60,7 +63,7 @@ impl Encoder {
 
 #[track_caller]
 fn append<T: Serialize + ?Sized>(value: &T, output: &mut Vec<u8>) {
-    if let Err(reason) = sink::write(value, output) {
+    if let Err(reason) = sink::write(value, output, None) {
         panic!("a value of type {} cannot be encoded: {reason}", type_name::<T>());
     }
 }

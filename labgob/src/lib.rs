@@ -52,7 +52,7 @@
 //! Deeply nested values are not supported, and neither are serde's attributes that leave out, flatten or tag data, such
 //! as `skip_serializing_if`, `flatten` and `untagged`. The book lists each case and what to do instead, in
 //! `book/en/src/differences.md`. Some of them **decode as a wrong value**, and serde hides them from an encoder, so in the
-//! labs, the source scan warns of them.
+//! labs, the source scan warns of them. A `raftlab` scenario fails if a request or reply decodes as another enum variant.
 //!
 //! Using `skip` on a field is fine: the field gets its default value when decoded.
 //!
@@ -79,5 +79,7 @@ pub use decode::{Decoder, from_bytes};
 pub use encode::try_to_bytes;
 pub use encode::{Encoder, to_bytes};
 pub use error::DecodeError;
+#[doc(hidden)]
+pub use sink::Variants;
 #[doc(hidden)]
 pub use source::has_read_long_sequence;

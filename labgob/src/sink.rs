@@ -1,5 +1,6 @@
 //! A serde serializer that refuses what [`Source`](crate::source::Source) could not read back.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::ser::{self, Serialize, Serializer};
@@ -7,18 +8,23 @@ use serde::ser::{self, Serialize, Serializer};
 use crate::source::{MAX_DEPTH, MAX_EMPTY_ELEMENTS};
 use crate::wire::Primitive;
 
-/// Appends the encoding of `value` to `output`. The error describes what cannot be encoded.
+/// The enum variants in a value, each as the names of the enum and of the variant.
+pub type Variants = BTreeSet<(Name, Name)>;
+
+/// Appends the encoding of `value` to `output`, and adds its variants to `variants`. The error describes what cannot be encoded.
 pub(crate) fn write<T: Serialize + ?Sized>(
     value: &T,
     output: &mut Vec<u8>,
+    variants: Option<&mut Variants>,
 ) -> std::result::Result<(), String> {
-    let mut sink = Sink { output, depth_left: MAX_DEPTH, empty_elements: 0 };
+    let mut sink = Sink { output, variants, depth_left: MAX_DEPTH, empty_elements: 0 };
     value.serialize(&mut sink).map_err(|refusal| refusal.to_string())
 }
 
 /// The output, and the state of the reader's limits.
 struct Sink<'a> {
     output: &'a mut Vec<u8>,
+    variants: Option<&'a mut Variants>,
     depth_left: usize,
     empty_elements: usize,
 }
@@ -54,7 +60,10 @@ impl<'a> Sink<'a> {
     }
 
     #[inline]
-    fn variant<'s>(&'s mut self, index: u32, name: &'static str) -> Result<Parts<'s, 'a>> {
+    fn variant<'s>(&'s mut self, of: Name, index: u32, name: Name) -> Result<Parts<'s, 'a>> {
+        if let Some(variants) = &mut self.variants {
+            variants.insert((of, name));
+        }
         index.write(self.output);
         self.nested(name)
     }
@@ -211,7 +220,8 @@ impl<'s, 'a> Serializer for &'s mut Sink<'a> {
 
     #[inline]
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result {
-        self.variant(1, "")?.only(value)
+        self.output.push(1);
+        self.nested("")?.only(value)
     }
 
     fn serialize_unit(self) -> Result {
@@ -222,8 +232,8 @@ impl<'s, 'a> Serializer for &'s mut Sink<'a> {
         Ok(())
     }
 
-    fn serialize_unit_variant(self, _: Name, index: u32, variant: Name) -> Result {
-        self.variant(index, variant)?.finish()
+    fn serialize_unit_variant(self, of: Name, index: u32, variant: Name) -> Result {
+        self.variant(of, index, variant)?.finish()
     }
 
     #[inline]
@@ -234,12 +244,12 @@ impl<'s, 'a> Serializer for &'s mut Sink<'a> {
     #[inline]
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        _: Name,
+        of: Name,
         index: u32,
         variant: Name,
         value: &T,
     ) -> Result {
-        self.variant(index, variant)?.only(value)
+        self.variant(of, index, variant)?.only(value)
     }
 
     #[inline]
@@ -270,23 +280,23 @@ impl<'s, 'a> Serializer for &'s mut Sink<'a> {
     #[inline]
     fn serialize_tuple_variant(
         self,
-        _: Name,
+        of: Name,
         index: u32,
         variant: Name,
         _: usize,
     ) -> Result<Parts<'s, 'a>> {
-        self.variant(index, variant)
+        self.variant(of, index, variant)
     }
 
     #[inline]
     fn serialize_struct_variant(
         self,
-        _: Name,
+        of: Name,
         index: u32,
         variant: Name,
         _: usize,
     ) -> Result<Parts<'s, 'a>> {
-        self.variant(index, variant)
+        self.variant(of, index, variant)
     }
 
     fn is_human_readable(&self) -> bool {

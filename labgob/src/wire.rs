@@ -1,9 +1,8 @@
 //! The interface to bincode, which no other file uses.
 //!
-//! The format is that of bincode's serde support, but only single numbers go through bincode. Its decoder trusts every
-//! length: it allocates a string or byte buffer before checking that the bytes are present (and panics or aborts for a
-//! length like 2^60), loops through a `Vec<()>` of any length, and recurses as deeply as the bytes demand. `source`
-//! reads values within limits instead, and `sink` writes only what `source` can read.
+//! The format is that of bincode's serde support, but only single numbers go through bincode. That support is slower, and
+//! silently misdecodes a struct with `skip_serializing_if`. It also recurses as deeply as the bytes demand, and loops through
+//! a `Vec<()>` of any length. `source` reads values within limits instead, and `sink` writes only what `source` can read.
 
 use bincode::{
     Decode, Encode,

@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 
 use crate::{
     Decision, MessageKind, NetEvent, NetEventKind, Outgoing,
+    body::Body,
     calls::{Answer, Call, CallKey, Phase},
     fate::{Fate, notice_delay},
     late::LateMessages,
@@ -42,6 +43,8 @@ pub(crate) struct Shared {
     pub(crate) watch: Watch,
     pub(crate) late: LateMessages,
     pub(crate) compares_contents: AtomicBool,
+    /// The enum variants that have survived a round trip through the codec. Unset if messages are not checked.
+    pub(crate) checked_variants: OnceLock<Mutex<labgob::Variants>>,
     pub(crate) interceptor: OnceLock<Box<Interceptor>>,
 }
 
@@ -68,14 +71,6 @@ pub(crate) struct Message {
     /// The request's place in line, if in-order delivery is enabled.
     pub(crate) turn: Option<Arc<Turn>>,
     pub(crate) body: Body,
-}
-
-/// An encoded request or reply.
-#[derive(Clone, Default)]
-pub(crate) struct Body {
-    pub(crate) bytes: Vec<u8>,
-    /// The message rendered as text for observers, or `None` unless `Network::show_contents` has been called.
-    pub(crate) content: Option<Arc<str>>,
 }
 
 /// Sends `NoReply` to the caller of each aborted call, after a separate random delay for each.

@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
+    body::Body,
     calls::Answer,
-    content,
-    delivery::{Body, Message, Shared},
+    delivery::{Message, Shared},
     outbox::Outbox,
     state::Route,
 };
@@ -240,8 +240,10 @@ impl Link {
 
 #[track_caller]
 fn encode<R: Rpc>(network: &Shared, request: &R) -> Body {
-    let content = network.watch.shows_contents().then(|| content::show(request));
-    Body { bytes: labgob::to_bytes(request), content }
+    match Body::of(request, Some(network)) {
+        Ok(body) => body,
+        Err(reason) => panic!("a value of type {} cannot be encoded: {reason}", type_name::<R>()),
+    }
 }
 
 impl fmt::Debug for ClientEnd {

@@ -30,8 +30,7 @@ impl Execution {
             Some(turn) => name_heir(Arc::<Turn>::downgrade(turn)),
             None => name_heir(Arc::<Shared>::downgrade(&message.network)),
         }
-        let with_content = message.network.watch.shows_contents();
-        let result = handle(&message.body.bytes, with_content).map(|reply| {
+        let result = handle(&message.body.bytes, Some(&message.network)).map(|reply| {
             message.body = reply;
             (!message.is_one_way).then(|| message.intercept(MessageKind::Reply))
         });

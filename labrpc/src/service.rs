@@ -4,7 +4,7 @@ use std::{any::type_name, fmt, panic::Location, sync::Arc};
 
 use labrt::guard::Guarded;
 
-use crate::{Rpc, content, delivery::Body};
+use crate::{Rpc, body::Body, delivery::Shared};
 
 /// A server's RPC handlers, one per method.
 ///
@@ -41,11 +41,11 @@ pub(crate) struct Method {
     pub(crate) handle: Arc<Handler>,
 }
 
-/// A type-erased handler, which decodes a request, handles it, and encodes the reply. If the `bool` argument is `true`,
-/// it also renders the reply as text for observers.
+/// A type-erased handler, which decodes a request, handles it, and encodes the reply for the simulated network,
+/// if there is one.
 ///
 /// An error must be phrased to complete a message such as "S1 called METHOD of S2 with a REQUEST, but ...".
-pub(crate) type Handler = dyn Fn(&[u8], bool) -> Result<Body, String> + Send + Sync;
+pub(crate) type Handler = dyn Fn(&[u8], Option<&Shared>) -> Result<Body, String> + Send + Sync;
 
 impl Service {
     /// Creates a service without handlers.
@@ -64,19 +64,17 @@ impl Service {
     #[must_use]
     #[track_caller]
     pub fn on<R: Rpc>(self, handler: impl Fn(R) -> R::Reply + Send + Sync + 'static) -> Service {
-        let handle = Guarded::of_caller(move |bytes: &[u8], with_content: bool| {
+        let handle = Guarded::of_caller(move |bytes: &[u8], network: Option<&Shared>| {
             let request = labgob::from_bytes::<R>(bytes).map_err(|error| {
                 let expected = type_name::<R>();
                 format!("the server's handler takes a {expected} and cannot read it: {error}")
             })?;
-            let reply = handler(request);
-            let content = with_content.then(|| content::show(&reply));
-            let bytes = labgob::try_to_bytes(&reply).map_err(|reason| {
+            Body::of(&handler(request), network).map_err(|reason| {
                 format!("the reply, a {}, cannot be encoded: {reason}", type_name::<R::Reply>())
-            })?;
-            Ok(Body { bytes, content })
+            })
         });
-        let handle = move |bytes: &[u8], with_content| (*handle.enter())(bytes, with_content);
+        let handle =
+            move |bytes: &[u8], network: Option<&Shared>| (*handle.enter())(bytes, network);
         let (name, at) = (Arc::from(R::METHOD), Location::caller());
         self.and(Service { methods: vec![Method { name, at, handle: Arc::new(handle) }] })
     }

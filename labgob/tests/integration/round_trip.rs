@@ -270,12 +270,12 @@ fn a_field_that_is_left_out_is_refused_by_name() {
 
     let vote = |candidate| Vote { cache: 0, candidate };
     assert_eq!(labgob::from_bytes(&labgob::to_bytes(&vote(Some(1)))), Ok(vote(Some(1))));
-    let reason = labgob::try_to_bytes(&Saved::Nested { vote: vote(None) }).unwrap_err();
+    let reason = labgob::try_to_bytes(&Saved::Nested { vote: vote(None) }, None).unwrap_err();
     assert!(
         reason.ends_with("`#[serde(skip_serializing_if)]`, in the field `Vote::candidate`"),
         "{reason}"
     );
-    let reason = labgob::try_to_bytes(&Saved::Flat { vote: vote(Some(1)) }).unwrap_err();
+    let reason = labgob::try_to_bytes(&Saved::Flat { vote: vote(Some(1)) }, None).unwrap_err();
     assert!(reason.contains("`#[serde(flatten)]`"), "{reason}");
 }
 
@@ -305,6 +305,6 @@ proptest! {
         });
         let bytes = bincode::serde::encode_to_vec(&value, bincode::config::standard()).unwrap();
         let is_readable = labgob::from_bytes::<Nest>(&bytes).is_ok();
-        prop_assert_eq!(labgob::try_to_bytes(&value).ok(), is_readable.then_some(bytes));
+        prop_assert_eq!(labgob::try_to_bytes(&value, None).ok(), is_readable.then_some(bytes));
     }
 }
