@@ -19,7 +19,7 @@ use crate::explain::{LONGEST_RECORDED, RERUNS, child, failures, notes};
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
-use crate::run::{Run, RunOptions, TestCase, lost_locks};
+use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::variables::Values;
 use crate::settings::{Settings, Timelines};
 
@@ -27,12 +27,11 @@ use crate::settings::{Settings, Timelines};
 /// messages to the supervisor have a size limit.
 const LONGEST_OBSERVED: usize = 50_000;
 
-const STALLED_WITH_STD_LOCK: &str = "if this task waits for one of std's locks, timing is involved: the holder \
-    may have stalled in a call to raftlab. Use raftlab's locks, or call `without_stalls()` on the scenario";
+const FOREIGN_LOCK: &str = "if this task waits for a lock that is not raftlab's, the holder cannot run: it may be in a \
+    sleep, an RPC or a deadlock. Use raftlab's locks, or release this one before such a call";
 
-const POISONED: &str = "a task may have stalled with this std lock in a call that does not wait, such as a one-way \
-    send. A crash or the end of a run, even of an earlier one, then poisons the lock. Use raftlab's locks, or call \
-    `stall_only_at_switches()` on the scenario";
+const POISONED: &str = "a crash, or the failure of an earlier run, poisons a std lock that a task holds during a call \
+    to raftlab. Use raftlab's locks, or call `stall_only_at_switches()` on the scenario";
 
 const NEEDS_STALLS: &str = "timing is involved: this run passes if no task stalls. Look for a race, or for a \
     scenario that relies on exact times or order";
@@ -72,9 +71,6 @@ impl TestCase {
             return record;
         };
         let rerun = self.rerun(which, &record, &Values::from_env());
-        if let Some(advice) = run.blocked_by_stall() {
-            lost_locks::exit_if_hung(&self.name, which, &advice);
-        }
         add_report(&mut record, run, failure, rerun);
         record.does_not_repeat = run.does_not_repeat.then(|| self.warning_of_chance(seed, &record));
 
@@ -222,8 +218,7 @@ impl TestCase {
         let Run { failure, signature, report, measures, .. } = run;
         let names_lock = failure.as_ref().is_some_and(|failure| failure.title == LOCKED_WAIT);
         let lock = report.blocking_lock.clone().map(|(_, lock)| lock).filter(|_| !names_lock);
-        let may_be_stalled = self.test.has_stalls && run.stall == Some(Stall::Blocked);
-        let stalled_holder = may_be_stalled.then(|| STALLED_WITH_STD_LOCK.to_owned());
+        let is_blocked = self.test.has_stalls && run.stall == Some(Stall::Blocked);
         let is_poisoned = self.stalls_everywhere()
             && run.panic.as_ref().is_some_and(|panic| panic.message.contains("PoisonError"));
         let mut record = self.blank_record(seed);
@@ -240,7 +235,7 @@ impl TestCase {
             trace: format!("{:016x}", report.trace_hash),
             warnings: [
                 lock.as_slice(),
-                run.stuck_by_stall().or(stalled_holder).as_slice(),
+                is_blocked.then(|| FOREIGN_LOCK.to_owned()).as_slice(),
                 is_poisoned.then(|| POISONED.to_owned()).as_slice(),
                 &report.warnings,
                 measures.remarks.lock().as_slice(),
