@@ -1,4 +1,4 @@
-//! Sets two `cfg` flags:
+//! Passes the target triple to the crate, and sets two `cfg` flags:
 //!
 //! - `coroutines`, on platforms that support the coroutine backend. With this flag, the source code need not repeat the
 //!   list of platforms from `Cargo.toml`.
@@ -8,6 +8,7 @@
 fn main() {
     println!("cargo::rustc-check-cfg=cfg(coroutines, optimized)");
     let target = |key: &str| std::env::var(key).unwrap_or_default();
+    println!("cargo::rustc-env=TARGET={}", target("TARGET"));
     let (arch, family) = (target("CARGO_CFG_TARGET_ARCH"), target("CARGO_CFG_TARGET_FAMILY"));
     let coroutines = match arch.as_str() {
         "x86_64" => family.contains("unix") || family.contains("windows"),

@@ -106,6 +106,8 @@ pub mod dying;
 pub mod event;
 pub mod ext;
 mod foreign;
+#[doc(hidden)]
+pub mod foreign_locks;
 mod gap;
 #[doc(hidden)]
 pub mod guard;

@@ -43,6 +43,10 @@ use crate::watchdog::{Progress, Watchdog, cpu_time};
 #[doc(hidden)]
 pub const IS_OPTIMIZED: bool = cfg!(optimized);
 
+/// The target triple that this crate was compiled for.
+#[doc(hidden)]
+pub const TARGET: &str = env!("TARGET");
+
 /// Starts a new run on a separate OS thread, with `main` as the first task.
 ///
 /// The run ends when `main` returns, or at the first failure. The remaining tasks are then unwound, oldest first,

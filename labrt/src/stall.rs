@@ -3,6 +3,7 @@
 //! Plain preemption takes no time, so it only lets in tasks that are already runnable. During a *stall* the clock
 //! advances, and messages and timers can get between two of the task's operations.
 
+use std::mem::DropGuard;
 use std::panic::Location;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -121,16 +122,8 @@ pub fn after_select() {
 /// Calls `close`, which drops one end of a channel. If that is the last end, the task may stall before and after.
 #[inline]
 pub(crate) fn around_close(is_last: impl FnOnce() -> bool, close: impl Fn()) {
-    /// Closes the channel even if the task is killed during the first stall.
-    struct Close<F: Fn()>(F);
-
-    impl<F: Fn()> Drop for Close<F> {
-        fn drop(&mut self) {
-            self.0();
-        }
-    }
-
-    let close = Close(close);
+    // Close the channel even if the task is killed during the first stall.
+    let close = DropGuard::new((), |()| close());
     if HAS_POINTS.load(Relaxed) && is_last() {
         draw(Everywhere, StallPlace::Other("before it closes a channel"));
         drop(close);
@@ -166,7 +159,7 @@ fn offer_at(points: StallPoints, micros: u32, place: Option<StallPlace>, mutex: 
     }
     let length = Duration::from_micros(micros.into());
     let offered = kernel::with(|kernel| {
-        let slot = kernel.current?;
+        let slot = kernel.current.filter(|_| !kernel.hurry.spares())?;
         let unlock = kernel.task(slot).released.map(StallPlace::AfterUnlock);
         let place = place.or(unlock)?;
         let holds_a_lock = kernel.holds_a_lock(slot);

@@ -2,13 +2,16 @@
 
 mod common;
 
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use labheap as _;
 use raftlab::codec;
 use raftlab::net::{Labelled, Rpc, Service};
 use raftlab::rand::RngExt as _;
 use raftlab::test::{Failure, Test, World, scenario, start};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use self::common::run;
 
@@ -163,4 +166,73 @@ fn only_the_start_of_a_loop_that_never_waits_is_recorded() {
     let (_, printed) = run("with_a_flood", &[]);
     assert!(printed.contains("at least 10000 Gossip"), "{printed}");
     assert!(!printed.contains("log lines"), "{printed}");
+}
+
+/// Sends a value to a server, which replies with a default one.
+fn exchange<Q, A>(world: &World, request: Q)
+where
+    Q: Serialize + DeserializeOwned + Send + 'static,
+    A: Serialize + DeserializeOwned + Default + Send + 'static,
+{
+    #[derive(Serialize, Deserialize)]
+    struct Ask<Q, A>(Q, PhantomData<A>);
+
+    impl<Q, A> Rpc for Ask<Q, A>
+    where
+        Q: Serialize + DeserializeOwned + Send + 'static,
+        A: Serialize + DeserializeOwned + Send + 'static,
+    {
+        const METHOD: &'static str = "Ask";
+        type Reply = A;
+    }
+
+    let _servers = start(world, 1, |_, _| Service::new().on(|_: Ask<Q, A>| A::default()));
+    assert!(world.client().end("S0").call(&Ask::<Q, A>(request, PhantomData)).is_ok());
+}
+
+#[derive(Serialize, Deserialize, Default)]
+enum Op {
+    Get,
+    #[serde(skip)]
+    _Tick,
+    #[default]
+    Put,
+    Append,
+}
+
+#[test]
+fn a_message_must_not_decode_as_another_variant() {
+    const WRONG: &str = "`Op::Put` would be decoded as another variant";
+    let test = scenario("a skipped variant").default_runs(1);
+    test.expect_failure(WRONG, |world| exchange::<_, ()>(world, vec![Op::Get, Op::Put]));
+    test.expect_failure(WRONG, |world| exchange::<_, Op>(world, Op::Get));
+    test.run(|world| exchange::<_, ()>(world, Op::Get));
+}
+
+#[test]
+#[expect(clippy::disallowed_types, reason = "its order changes in a round trip")]
+fn hash_tables_aliases_and_skipped_fields_are_no_other_variant() {
+    #[derive(Serialize, Deserialize)]
+    enum Value {
+        #[serde(alias = "Nothing", alias = "Absent")]
+        Empty,
+        Number(u8, #[serde(skip)] Op),
+    }
+
+    scenario("a hash table").run(|world| {
+        let value = |n| if n % 2 == 0 { Value::Empty } else { Value::Number(n, Op::Append) };
+        let table: std::collections::HashMap<_, _> = (0..20).map(|n| (n, value(n))).collect();
+        exchange::<_, ()>(world, table);
+    });
+}
+
+#[test]
+fn labheap_turns_the_memory_budget_on() {
+    scenario("two gigabytes").expect_failure("too much memory", |_| {
+        let mut held = Vec::new();
+        for _ in 0..2048 {
+            held.push(std::hint::black_box(Vec::<u8>::with_capacity(1 << 20)));
+            raftlab::thread::sleep(raftlab::time::Duration::from_millis(1));
+        }
+    });
 }

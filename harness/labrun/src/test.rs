@@ -179,14 +179,14 @@ impl Test {
 
     /// Like [`with_stalls`](Self::with_stalls), but a task can also stall in calls that never switch tasks otherwise: a
     /// one-way send, closing a channel, using a `Persister`, `len`, `is_locked` and `is_finished`. This is the default in
-    /// `raftlab::test::scenario`, except that there, a thread-local `RefCell` may stay borrowed during such a call.
+    /// `raftlab::test::scenario` on Linux, except that there, a thread-local `RefCell` may stay borrowed during such a call.
     pub const fn with_stalls_everywhere(self) -> Test {
         let stall_points = StallPoints::Everywhere;
         Test { stall_points, excuses_shared_borrows: false, ..self.with_stalls() }
     }
 
-    /// Limits [stalls](Self::with_stalls_everywhere) to the calls that can switch tasks anyway. Use this for code that
-    /// holds a `std` lock during one of the others, such as a one-way send.
+    /// Limits [stalls](Self::with_stalls_everywhere) to the calls that can switch tasks anyway. Use this if a crash
+    /// during one of the others, such as a one-way send, would poison a `std` lock that outlives the server.
     pub const fn stall_only_at_switches(self) -> Test {
         Test { stall_points: StallPoints::BothSides, ..self }
     }

@@ -157,6 +157,10 @@ pub(crate) fn suspend(step: Step) -> Option<Signal> {
     Some(signal)
 }
 
+pub(crate) fn is_running() -> bool {
+    !YIELDER.get().is_null()
+}
+
 /// Leaves the running fiber for good. Returns if no fiber is running on this thread.
 #[inline(never)] // this frame must lie below those of the fiber's own code
 pub(crate) fn abandon() {
@@ -172,6 +176,7 @@ pub(crate) struct Stacks {
 }
 
 /// Stacks left over from earlier runs, which a later run on any thread can reuse. All have the [`DEFAULT_STACK_SIZE`].
+/// No run waits for this lock, since it might then [give way](crate::foreign_locks) because of another run's timing.
 static SHARED: Mutex<Vec<DefaultStack>> = Mutex::new(Vec::new());
 
 /// The maximum number of idle stacks to keep in `SHARED`. Any further stacks are freed.
@@ -187,17 +192,15 @@ impl Stacks {
         if let Some(stack) = self.idle.pop() {
             return Ok(stack);
         }
-        let shared = if self.size == DEFAULT_STACK_SIZE { SHARED.lock().pop() } else { None };
-        shared.map_or_else(|| DefaultStack::new(self.size), Ok)
+        let shared = SHARED.try_lock().filter(|_| self.size == DEFAULT_STACK_SIZE);
+        shared.and_then(|mut shared| shared.pop()).map_or_else(|| DefaultStack::new(self.size), Ok)
     }
 }
 
 impl Drop for Stacks {
     fn drop(&mut self) {
-        if self.size != DEFAULT_STACK_SIZE {
-            return;
-        }
-        let mut shared = SHARED.lock();
+        let shared = SHARED.try_lock().filter(|_| self.size == DEFAULT_STACK_SIZE);
+        let Some(mut shared) = shared else { return };
         let room = KEPT.saturating_sub(shared.len()).min(self.idle.len());
         shared.extend(self.idle.drain(..room));
     }

@@ -157,6 +157,11 @@ pub(crate) fn suspend() -> Signal {
     signal
 }
 
+/// Returns `true` if the caller runs on a fiber, and not on the scheduler's stack.
+pub(crate) fn is_on_a_fiber() -> bool {
+    threads::is_worker() || cfg_select! { coroutines => coroutine::is_running(), _ => false }
+}
+
 #[inline]
 fn switch() -> Signal {
     #[cfg(coroutines)]

@@ -124,10 +124,14 @@ impl Fiber {
     }
 }
 
+pub(crate) fn is_worker() -> bool {
+    ENDS.with_borrow(Option::is_some)
+}
+
 /// Suspends the running task by handing the kernel to the scheduler, and blocks until the scheduler hands it back.
 #[cold]
 pub(crate) fn suspend(step: Step) -> Signal {
-    assert!(ENDS.with_borrow(Option::is_some), "only a task can wait");
+    assert!(is_worker(), "only a task can wait");
     pass_baton(step);
     let order = ENDS.with_borrow(|ends| ends.as_ref().and_then(|ends| ends.orders.recv().ok()));
     match order {

@@ -11,6 +11,7 @@
 mod audit;
 mod clock;
 mod diagnose;
+mod hurry;
 mod locks;
 mod nodes;
 mod schedule;
@@ -52,6 +53,7 @@ pub(crate) use trace::{Trace, TraceStep, TraceWhat};
 pub(crate) use waits::{Key, Kind};
 
 use audit::Audits;
+use hurry::Hurry;
 use locks::{Held, Request};
 use nodes::NodeState;
 use schedule::Scheduling;
@@ -181,6 +183,7 @@ pub(crate) struct Kernel {
     /// The tasks that are queued for any `RwLock`, in order of arrival. Each task appears at most once.
     requests: Vec<Request>,
     queue: Vec<Runnable>,
+    pub(crate) hurry: Hurry,
     timers: Timers,
     waits: Waits,
     nodes: Vec<NodeState>,
@@ -251,6 +254,7 @@ impl Kernel {
             several_users: Users::several_in_a_new_run(),
             requests: Vec::new(),
             queue: Vec::new(),
+            hurry: Hurry::default(),
             timers: Timers::default(),
             waits: Waits::default(),
             events: 0,
@@ -286,6 +290,9 @@ impl Kernel {
     /// Advances the clock to the next timer if nothing can run now.
     #[inline]
     pub(crate) fn next(&mut self) -> Option<Runnable> {
+        if let Some(slot) = self.hurry.next() {
+            return Some(Runnable::Task(slot));
+        }
         loop {
             if self.now >= self.horizon && !self.pass_horizon() {
                 return None;
@@ -338,7 +345,7 @@ impl Kernel {
         self.switches += 1;
         let task = &mut self.tasks[slot as usize];
         task.state = State::Running;
-        task.notified = false;
+        (task.notified, task.is_interrupted) = (false, false);
         self.node = task.node();
         self.calls = std::mem::take(&mut task.calls);
         let (serial, from) = (task.serial, task.wait.location);
@@ -481,17 +488,17 @@ impl Kernel {
     }
 
     /// Puts the running task back into the run queue, because it yields or is preempted. Returns `false` if no task is
-    /// running, or if the task has been killed.
+    /// running, if the task has been killed, or if it is [spared](Hurry::spares).
     pub(crate) fn begin_yield(&mut self, voluntary: bool) -> bool {
         let Some(slot) = self.current else { return false };
         let task = &mut self.tasks[slot as usize];
-        if task.unwind_to.is_some() {
+        if task.unwind_to.is_some() || !voluntary && self.hurry.spares() {
             return false;
         }
         if voluntary {
             task.priority = self.chooser.priority_after_yield();
         } else {
-            task.calls = self.calls;
+            (task.calls, task.is_interrupted) = (self.calls, true);
         }
         task.state = State::Ready;
         self.queue.push(Runnable::Task(slot));
@@ -500,6 +507,9 @@ impl Kernel {
 
     /// Fails the run and attributes the failure to the running task. Only the first failure is kept.
     pub(crate) fn fail(&mut self, kind: FailureKind, message: String) {
+        if self.hurry.is_over {
+            return;
+        }
         // A destructor's deadlock or polling loop is only a consequence of the panic that runs it.
         if kind != FailureKind::Panic && std::thread::panicking() {
             self.fail_with_panic(None);

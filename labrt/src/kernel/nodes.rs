@@ -139,6 +139,7 @@ impl Kernel {
         match self.tasks[slot as usize].state {
             State::Ready => {
                 self.tasks[slot as usize].is_stalled = false;
+                self.hurry.queue.retain(|&other| other != slot);
                 self.queue.retain(|next| !matches!(next, Runnable::Task(other) if *other == slot));
                 for node in &mut self.nodes {
                     node.stalled.retain(|&other| other != slot);

@@ -126,7 +126,8 @@ impl Kernel {
             stalls.lingering.extend(mutex.map(|mutex| (mutex, slot)));
         }
         let task = self.task_mut(slot);
-        (task.state, task.calls, task.is_stalled) = (State::Ready, calls, true);
+        (task.state, task.calls) = (State::Ready, calls);
+        (task.is_stalled, task.is_interrupted) = (true, true);
         let serial = task.serial;
         let resume = move |kernel: &mut Kernel| {
             let task = kernel.task_mut(slot);

@@ -47,6 +47,7 @@ impl Waiting {
     pub(crate) const RELOCK: &str = "a mutex, after a wait,";
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Task {
     /// The task's sequence number, starting at 0 for the main task. Unlike slots, these are never reused.
     pub(crate) serial: u64,
@@ -75,6 +76,8 @@ pub(crate) struct Task {
     pub(crate) notified: bool,
     /// Set while the task is off its core; see `stalls.rs`.
     pub(super) is_stalled: bool,
+    /// Set if the task was preempted or has stalled, and has not run since; see `hurry.rs`.
+    pub(super) is_interrupted: bool,
     /// `Some(n)` if the task has been killed. The task must then unwind until only `n` entries remain in `nodes`.
     /// `Some(0)` ends the task.
     pub(crate) unwind_to: Option<usize>,
@@ -112,6 +115,7 @@ impl Task {
             timed_out: false,
             notified: false,
             is_stalled: false,
+            is_interrupted: false,
             unwind_to: None,
             swallowed: 0,
             calls: 0,

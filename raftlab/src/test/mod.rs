@@ -26,6 +26,23 @@
 
 mod history;
 
+cfg_select! {
+    all(
+        target_os = "linux",
+        target_env = "gnu",
+        any(target_arch = "x86_64", target_arch = "aarch64"),
+        not(any(target_feature = "crt-static", feature = "no-libc-hooks"))
+    ) => {
+        mod libc_hooks;
+        use self::libc_hooks::link as link_hooks;
+    }
+    _ => {
+        fn link_hooks() -> bool {
+            false
+        }
+    }
+}
+
 use std::sync::{Arc, Once};
 
 pub use labfs::DiskFault;
@@ -50,6 +67,7 @@ const LOST_NAME: &str = "a power loss undid a creation, rename or removal, which
 ///
 /// Pass the scenario to [`Test::run`]. [Every check](crate#defaults) is on, and options only relax
 /// them.
+#[inline] // so that only its callers link the hooks
 #[track_caller]
 pub fn scenario(title: &'static str) -> Test {
     static ADVICE: Once = Once::new();
@@ -61,11 +79,14 @@ pub fn scenario(title: &'static str) -> Test {
             );
         });
     }
-    Test::new("", title).strict(make_strict).max_calls_without_wait(1_000_000)
+    let test = Test::new("", title).strict(make_strict).max_calls_without_wait(1_000_000);
+    // Without the hooks, a stall under a std lock could block a correct program.
+    if link_hooks() { test } else { test.stall_only_at_switches() }
 }
 
 fn make_strict(world: &World) {
     world.crash_strictly_at_saves();
+    labrpc::harness::check_variants(world.network());
     let measures = Arc::clone(world.measures());
     Volume::require_directory_syncs_by_default(move || measures.note_on_failure(LOST_NAME));
 }

@@ -7,7 +7,6 @@ pub(crate) mod habits;
 pub(crate) mod leaks;
 mod logged;
 mod lookahead;
-pub(crate) mod lost_locks;
 pub(crate) mod name;
 pub(crate) mod repeat;
 pub(crate) mod rerun;
@@ -195,25 +194,6 @@ impl Run {
         self.repeats() || is_stuck && self.cause.is_none() && self.stall.is_none()
     }
 
-    /// Explains how a stall in a call that never switches tasks otherwise may have left this run stuck, either blocked
-    /// or spinning.
-    pub(crate) fn stuck_by_stall(&self) -> Option<String> {
-        if self.cause != Some(Cause::StuckTask) || self.stall == Some(Stall::OutOfMemory) {
-            return None;
-        }
-        let stall = self.measures.nonblocking_stall.lock().clone()?;
-        Some(format!(
-            "if this task waits for a lock that is not raftlab's, the holder may have stalled in a \
-             call that does not wait, such as a one-way send. The last such stall was on {stall}. \
-             Use raftlab's locks, or call `stall_only_at_switches()` on the scenario"
-        ))
-    }
-
-    /// Like [`stuck_by_stall`](Self::stuck_by_stall), but leaves out a spinning task, which is usually an endless loop.
-    pub(crate) fn blocked_by_stall(&self) -> Option<String> {
-        self.stuck_by_stall().filter(|_| self.stall == Some(Stall::Blocked))
-    }
-
     /// Returns `true` if this run failed after exactly the same steps as `other`.
     pub(crate) fn repeats_failure_of(&self, other: &Run) -> bool {
         self.failure.is_some() && self.report.trace_hash == other.report.trace_hash
@@ -397,6 +377,9 @@ impl TestCase {
                 log::watch(&world, kit);
             }
             world.play(|world| scenario(world, seed));
+            if make_strict.is_some() {
+                labrt::foreign_locks::release_at_end();
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use labworld::{Failure, World};
 
 use crate::method::Method;
 use crate::run::name::name_of_test;
-use crate::run::{RunOptions, TestCase, lost_locks};
+use crate::run::{RunOptions, TestCase};
 use crate::settings::variables::Values;
 use crate::test::Test;
 
@@ -80,8 +80,7 @@ impl Test {
     /// # Panics
     ///
     /// Panics if a `LAB_` variable is invalid, or if the test is worth points. Also panics if a variable that requires
-    /// [`run`](Self::run) is set, such as `LAB_REPLAY`, or if a task blocks on a `std` lock after
-    /// [a stall in a call that does not wait](Self::stall_only_at_switches).
+    /// [`run`](Self::run) is set, such as `LAB_REPLAY`.
     #[track_caller]
     pub fn count_failures(self, scenario: impl Fn(&World) + Send + Sync + 'static) -> Tally {
         self.tally_until(|_| false, scenario)
@@ -119,13 +118,7 @@ impl Test {
         for seed in settings.seeds_of(&case.name) {
             let (seed, run) = case.run_batch(seed, &options);
             tally.seeds += 1;
-            let blocked_by_stall = run.blocked_by_stall();
             let Some(failure) = run.failure else { continue };
-            // The code may well be correct, so this must not count as a bug that the scenario has found.
-            if let Some(advice) = blocked_by_stall.filter(|_| !is_last(&failure)) {
-                lost_locks::exit_if_hung(&case.name, &format!("LAB_SEED={seed}"), &advice);
-                panic!("with LAB_SEED={seed}, {}: {advice}", failure.observed);
-            }
             let ends_it = is_last(&failure) || run.cause == Some(Cause::StuckTask);
             tally.failed.push(FailedSeed { seed, failure });
             if ends_it {

@@ -1,0 +1,77 @@
+//! Runs the *interrupted* tasks ahead of all others, so that they release any lock that labrt cannot see; see
+//! [`foreign_locks`](crate::foreign_locks). A task is interrupted if it has been preempted or has stalled, and has not run since.
+
+use std::collections::VecDeque;
+
+use super::Kernel;
+use super::tasks::State;
+
+/// How many interruptions a hurried task is spared. A task that polls must still let the others run.
+const GRACE: u32 = 100;
+
+/// How often tasks may give way to each other in a row. Tasks in a deadlock would do so forever.
+const MAX_TURNS: u32 = 1000;
+
+#[derive(Default)]
+pub(crate) struct Hurry {
+    /// The tasks that run next, in this order.
+    pub(super) queue: VecDeque<u32>,
+    /// What the running task has left of its [`GRACE`].
+    grace: u32,
+    /// How often tasks have given way since `queue` was last empty.
+    turns: u32,
+    /// The latest step that found a lock held, and how often it did.
+    tries: (u64, u32),
+    /// `true` while tasks run although the test is over. They may then miss what it has dropped, so they cannot fail it.
+    pub(crate) is_over: bool,
+}
+
+impl Hurry {
+    #[inline]
+    pub(super) fn next(&mut self) -> Option<u32> {
+        self.queue.pop_front().inspect(|_| self.grace = GRACE)
+    }
+
+    /// Returns `true` if the running task must skip an interruption, because another task may be waiting for its lock.
+    pub(crate) fn spares(&mut self) -> bool {
+        self.grace = self.grace.saturating_sub(1);
+        self.grace > 0 && !self.queue.is_empty()
+    }
+}
+
+impl Kernel {
+    pub(crate) fn has_interrupted_tasks(&self) -> bool {
+        self.tasks.iter().any(|task| task.is_interrupted)
+    }
+
+    /// Notes that the running task has found a lock held, and returns how often it has in this step. Returns `None` if
+    /// giving way cannot help.
+    pub(crate) fn count_contention(&mut self) -> Option<u32> {
+        self.current.filter(|&slot| self.task(slot).state == State::Running)?;
+        let has_others = !self.hurry.queue.is_empty() || self.has_interrupted_tasks();
+        let Hurry { queue, turns, tries, .. } = &mut self.hurry;
+        *turns = if queue.is_empty() { 0 } else { *turns + 1 };
+        *tries = (self.switches, if tries.0 == self.switches { tries.1 + 1 } else { 1 });
+        (has_others && *turns < MAX_TURNS).then_some(tries.1)
+    }
+
+    /// Schedules the interrupted tasks, and then the running task, which must suspend.
+    pub(crate) fn hurry(&mut self) {
+        let mut tasks: Vec<u32> = self.live_tasks().into_iter().map(|(_, slot)| slot).collect();
+        tasks.retain(|&slot| self.task(slot).is_interrupted);
+        // A scenario may rely on a paused node standing still, so its tasks are the last resort.
+        let is_awake = |&slot: &u32| !self.is_paused(self.task(slot).node());
+        let has_others = !self.hurry.queue.is_empty() || tasks.iter().any(is_awake);
+        if has_others && self.hurry.turns < 2 && !self.hurry.is_over {
+            tasks.retain(is_awake);
+        }
+        for slot in tasks {
+            self.dequeue(slot);
+            self.task_mut(slot).is_interrupted = false;
+            self.hurry.queue.push_back(slot);
+        }
+        let slot = self.current.expect("only a task gives way");
+        (self.task_mut(slot).state, self.task_mut(slot).calls) = (State::Ready, self.calls);
+        self.hurry.queue.push_back(slot);
+    }
+}
