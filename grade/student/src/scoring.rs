@@ -11,6 +11,7 @@ use labrecord::{RunRecord, Seed, Verdict, ViewViolation, words, wrap};
 use labscan::course::Course;
 use labscan::rubric::{self, Rubric};
 use labscan::scorecard::{self, Mark};
+use labsupervisor::outcome::is_disturbed;
 use labsupervisor::remembered::{self, Remembered};
 use labworkspace::files::{Files, lenient, text};
 use labworkspace::labs::{Lab, Labs, test_names};
@@ -21,7 +22,7 @@ use crate::testing::suite::TestBinary;
 use crate::testing::trial::run_seeds;
 
 /// The number of default seeds, which are those of `cargo test`.
-pub(crate) const SEEDS: u64 = 10;
+pub(crate) const SEEDS: u64 = remembered::DEFAULT_SEEDS;
 
 /// The number of fresh seeds on which `submit` runs each test, as the grader does by default.
 pub(crate) const FRESH_SEEDS: u64 = 20;
@@ -30,6 +31,8 @@ pub(crate) struct Test {
     pub(crate) mark: Mark,
     /// The runs so far, starting with the default seeds.
     pub(crate) runs: Vec<RunRecord>,
+    /// The number of remembered seeds that ran, once the test had passed the default ones. Some may be among those.
+    remembered_seeds: usize,
 }
 
 impl Test {
@@ -44,6 +47,11 @@ impl Test {
 
     pub(crate) fn failure(&self) -> Option<&RunRecord> {
         self.runs.iter().find(|run| run.verdict != Verdict::Pass)
+    }
+
+    /// Returns `true` if the test is worth points, and has failed only because its process was starved or killed from outside.
+    pub(crate) fn lacks_verdict(&self) -> bool {
+        self.mark.points > 0.0 && self.failure().is_some_and(is_disturbed)
     }
 
     /// Updates the mark, so that every run so far counts.
@@ -98,7 +106,7 @@ pub(crate) fn list(
                 seconds: 0.0,
                 violation: None,
             };
-            tests.push(Test { mark, runs: Vec::new() });
+            tests.push(Test { mark, runs: Vec::new(), remembered_seeds: 0 });
         }
     }
     Ok(tests)
@@ -108,8 +116,6 @@ pub(crate) fn list(
 pub(crate) struct Runner<'a> {
     pub(crate) root: &'a Path,
     pub(crate) binary: &'a TestBinary,
-    /// `false` if `cargo test` builds other code than `binary` has. A seed that passes here may then still fail there.
-    pub(crate) may_forget: bool,
     /// Ends the runs early. The marks are then meaningless.
     pub(crate) stop: &'a AtomicBool,
 }
@@ -127,10 +133,20 @@ impl Runner<'_> {
         self.run(tests, &format!("{} more seeds", SEEDS - 1), |test| missing(test, SEEDS))?;
         tests.iter_mut().for_each(Test::score);
 
-        let remembered = self.remembered();
-        self.run(tests, "remembered seeds", |test| remembered.seeds(test.name()))?;
-        for test in tests {
-            test.mark.fails_remembered_seed = test.mark.has_passed && test.failure().is_some();
+        let remembered = remembered(self.root);
+        self.run(tests, "remembered seeds", |test| {
+            let has_run = |seed: &Seed| test.runs.iter().any(|run| run.seed == *seed);
+            remembered.seeds(test.name()).into_iter().filter(|seed| !has_run(seed)).collect()
+        })?;
+        for test in tests.iter_mut().filter(|test| test.mark.has_passed) {
+            test.mark.fails_remembered_seed = test.failure().is_some();
+            let seeds = remembered.seeds(test.name());
+            for run in test.runs.iter().filter(|run| seeds.contains(&run.seed)) {
+                test.remembered_seeds += 1;
+                if run.verdict == Verdict::Pass {
+                    remembered.note_pass(&run.test, run.seed);
+                }
+            }
         }
         Ok(())
     }
@@ -167,13 +183,10 @@ impl Runner<'_> {
         }
         let mut records = run_seeds(&open, what, false, self.stop, || self.binary.command())?;
 
-        let remembered = self.remembered();
+        let remembered = remembered(self.root);
         for test in tests {
             let is_own = |run: &mut RunRecord| run.test == test.name();
             let runs: Vec<RunRecord> = records.extract_if(.., is_own).collect();
-            for run in runs.iter().filter(|run| self.may_forget && run.verdict == Verdict::Pass) {
-                remembered.forget(&run.test, run.seed);
-            }
             // The list is bounded, so many failures of one bug would push out the seed of a rarer one.
             if let Some(failure) = runs.iter().find(|run| run.verdict != Verdict::Pass) {
                 remembered.remember(failure);
@@ -182,10 +195,11 @@ impl Runner<'_> {
         }
         Ok(())
     }
+}
 
-    pub(crate) fn remembered(&self) -> Remembered {
-        Remembered::new(&self.root.join(cargo::target(self.root)).join("lab"), [])
-    }
+/// Returns the remembered seeds of the workspace at `root`.
+pub(crate) fn remembered(root: &Path) -> Remembered {
+    Remembered::new(&cargo::target(root).join("lab"), [])
 }
 
 /// Returns the results (`Mark`s) of the tests that have been run.
@@ -195,7 +209,9 @@ pub(crate) fn marks<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Vec<&'a Ma
 
 /// Returns the lines to print next to the score of these tests.
 pub(crate) fn notes(tests: &[&Test], course: &Course) -> String {
-    let notes = scorecard::notes(marks(tests.iter().copied()), &course.rubric)
+    let count = tests.iter().map(|test| test.remembered_seeds).sum();
+    let notes = remembered(&course.root).summary(count, &course.root)
+        + &scorecard::notes(marks(tests.iter().copied()), &course.rubric)
         + &ignored_variables().unwrap_or_default();
     let not_run = tests.iter().filter(|test| test.runs.is_empty());
     let points = rounded(not_run.map(|test| test.mark.points).sum());

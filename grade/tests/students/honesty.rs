@@ -51,7 +51,7 @@ fn submit_fails_what_cargo_test_fails() {
 }
 
 #[test]
-fn a_fresh_seed_that_fails_is_run_until_it_passes() {
+fn a_fresh_seed_that_fails_keeps_being_run() {
     let tree = with_pristine_copy(toy("fresh-seed"));
     // Default seeds have only 32 bits.
     fail_if(&tree, "seed >> 32 != 0");
@@ -71,14 +71,17 @@ fn a_fresh_seed_that_fails_is_run_until_it_passes() {
     let said = text(&points.output().unwrap().stdout);
     assert!(said.contains("ignores LAB_RUNS.\n") && !said.contains("remembered"), "{said}");
 
-    // The seed may still fail the student's own version of the tests.
     write(&tree, "raft", WORKS);
-    fs::write(tree.join("tests/lab/mine.rs"), "").unwrap();
-    assert!(graded(&tree, &["submit"]).contains(FULL));
-    assert_eq!(remembered(&tree), [seed]);
-
-    assert!(!graded(&tree, &["points"]).contains("remembered"));
-    assert!(remembered(&tree).is_empty());
+    for (name, full) in [("submit", FULL), ("points", "3A  5/5")] {
+        let said = graded(&tree, &[name]);
+        assert!(said.contains(full) && !said.contains("seed fails"), "{said}");
+        assert!(
+            said.contains("seeds run: 1. To forget them, delete target/lab/remembered."),
+            "{said}"
+        );
+    }
+    fail_if(&tree, &format!("seed == {seed}"));
+    assert!(graded(&tree, &["points"]).contains("a remembered seed fails"));
 }
 
 /// A handout that is nondeterministic: a file decides the verdict of [`TEST`]. Another file counts its runs.
@@ -119,7 +122,7 @@ impl Flaky {
         fs::write(self.0.join("tally"), "").unwrap();
         fs::write(self.0.join("verdict"), verdict).unwrap();
         let output = command(&self.0, &["points"]).env("LAB_REMEMBER", remember).output().unwrap();
-        assert!(output.status.success(), "{}", text(&output.stderr));
+        assert_eq!(output.status.success(), verdict != "killed", "{}", text(&output.stderr));
         text(&output.stdout)
     }
 
@@ -133,7 +136,7 @@ fn repeating_points_never_raises_a_score() {
     let flaky = Flaky::new("reused-failures");
     assert_eq!(flaky.points("safety"), (1, false));
     assert_eq!(flaky.points("pass"), (0, false));
-    // A lucky `cargo test` forgets the seed.
+    // The student clears the list.
     fs::remove_dir_all(flaky.0.join("target/lab/remembered")).unwrap();
     assert_eq!(flaky.points("pass"), (0, false));
     assert!(flaky.output("pass", "yes").contains(&format!("start with {TEST}")));
@@ -150,8 +153,12 @@ fn repeating_points_never_raises_a_score() {
 #[test]
 fn points_says_what_it_reuses_and_can_do_without() {
     let flaky = Flaky::new("reused-passes");
-    // A killed run is no result. Its seed is remembered, and forgotten when it passes.
-    assert_eq!([flaky.points("killed"), flaky.points("pass")], [(1, false), (10, true)]);
+    // A killed run is no result.
+    assert_eq!(
+        flaky.output("killed", "yes"),
+        "No score: a test has no verdict. Run the tests again.\n"
+    );
+    assert_eq!(flaky.points("pass"), (10, true));
     let said = flaky.output("pass", "yes");
     assert!(said.contains("Reused the results of") && said.contains("target/points."), "{said}");
 

@@ -184,9 +184,11 @@ impl<'a> Supervisor<'a> {
         // test do not inherit it.
         command.arg("LAB_SUPERVISOR=session").envs(arguments::variables()).env_remove(PASSED_ON);
         watch.prepare(&mut command);
-        let mut seeds = Vec::new();
+        let is_pooled = audience == Audience::User && self.pool.admits(test);
+        let (mut seeds, mut assigned) = (Vec::new(), test.to_owned());
         match task {
             Task::Requested => {}
+            Task::Remembered(seed) if is_pooled => assigned = format!("{test} LAB_SEED={seed}"),
             // Scripts compute points from the records, so only the requested seeds get one.
             Task::Remembered(seed) => {
                 command.env("LAB_SEED", seed.to_string()).env_remove("LAB_RECORDS");
@@ -198,11 +200,11 @@ impl<'a> Supervisor<'a> {
         if audience == Audience::Report {
             (session.is_captured, session.spare_cores) = (true, 0);
             command.env_remove(Order::PATIENCE_MS);
-        } else if matches!(task, Task::Requested) && self.pool.admits(test) {
-            if let Some(worker) = self.pool.assign(test) {
+        } else if is_pooled {
+            if let Some(worker) = self.pool.assign(&assigned) {
                 return Ok(worker);
             }
-            session.first_test = Some(test.to_owned());
+            session.first_test = Some(assigned);
         }
         let limits = self.limits(if session.is_captured { PRINT_KEPT } else { 0 });
         Worker::start(command, &[test.to_owned()], &Job::new(seeds, Some(session))?, &limits)

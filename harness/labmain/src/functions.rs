@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::thread;
 
 use labrun::variables::is_set;
-use labsupervisor::arguments::Arguments;
+use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::worker;
 
 use crate::course::read_labs;
@@ -111,15 +111,18 @@ pub(crate) fn work(tests: &[&TestFn]) -> Result<ExitCode> {
     })
 }
 
-/// Runs the test `name`, and then those that the supervisor assigns. The exit code is the last test's verdict.
-fn work_while_clean(mut name: String) -> Result<ExitCode> {
+/// Runs a test, and then those that the supervisor assigns. Each is a name, which a variable may follow. The exit code is
+/// the last test's verdict.
+fn work_while_clean(mut assigned: String) -> Result<ExitCode> {
     loop {
+        let (name, variable) = assigned.split_once(' ').unwrap_or((&assigned, ""));
+        variable.clone_into(&mut arguments::ASSIGNED.lock());
         let test = inventory::iter::<TestFn>().find(|test| test.name() == name);
         if !test.ok_or_else(|| format!("there is no test `{name}`"))?.call() {
             return Ok(ExitCode::from(FAILED));
         }
         match labrun::is_process_clean().then(worker::next_test).flatten() {
-            Some(next) => name = next,
+            Some(next) => assigned = next,
             None => return Ok(ExitCode::from(PASSED)),
         }
     }

@@ -33,7 +33,7 @@ impl<'a> Pool<'a> {
         self.admitted.contains(test)
     }
 
-    /// Starts the test in an idle worker. Returns `None` if there is none.
+    /// Starts a test, whose name a `LAB_` variable may follow, in an idle worker. Returns `None` if there is none.
     pub(crate) fn assign(&self, test: &str) -> Option<Worker<'a>> {
         let mut worker = self.idle.lock().pop()?;
         worker.assign(test);

@@ -1,6 +1,6 @@
 //! Runs a test's remembered seeds once it has passed the requested ones, and keeps that list up to date.
 //!
-//! Each remembered seed gets its own worker. The test function then decides the verdict as usual, and the requested seeds'
+//! The test function is called again for each remembered seed. It then decides the verdict as usual, and the requested seeds'
 //! result, which decides the points, is already known.
 
 use std::io;
@@ -15,18 +15,12 @@ pub(crate) struct Recheck {
     remembered: Remembered,
     /// `false` if the user has asked for one particular run.
     runs_them: bool,
-    /// `false` if a pass proves too little. A replay omits part of its seed's run, and a release build omits overflow checks.
-    may_forget: bool,
 }
 
 impl Recheck {
     pub(crate) fn new(settings: &Settings) -> Recheck {
-        let is_replay = settings.replay.is_some();
-        Recheck {
-            remembered: labrun::remembered(),
-            runs_them: !is_replay && matches!(settings.seeds, Seeds::Derived(_)),
-            may_forget: !is_replay && !labrun::is_release(),
-        }
+        let runs_them = settings.replay.is_none() && matches!(settings.seeds, Seeds::Derived(_));
+        Recheck { remembered: labrun::remembered(), runs_them }
     }
 
     /// Runs a test on the requested seeds, and then on its remembered ones until one fails. Returns `None` if it was
@@ -36,7 +30,7 @@ impl Recheck {
         supervisor: &Supervisor,
         test: &str,
     ) -> io::Result<Option<Outcome>> {
-        let Some(outcome) = supervisor.verdict(test, Task::Requested)? else { return Ok(None) };
+        let Some(mut outcome) = supervisor.verdict(test, Task::Requested)? else { return Ok(None) };
         self.remember(&outcome);
         let Some(about) = outcome.about.as_ref().filter(|_| outcome.status == Status::Passed)
         else {
@@ -44,10 +38,12 @@ impl Recheck {
         };
 
         for seed in self.remembered.seeds(&about.test) {
-            if !outcome.seeds.contains(&seed) {
-                if !self.runs_them {
-                    continue;
-                }
+            let has_run = outcome.seeds.contains(&seed);
+            if !has_run && !self.runs_them {
+                continue;
+            }
+            outcome.remembered_seeds += 1;
+            if !has_run {
                 let Some(again) = supervisor.verdict(test, Task::Remembered(seed))? else {
                     return Ok(None);
                 };
@@ -56,9 +52,7 @@ impl Recheck {
                     return Ok(Some(combined(outcome, again)));
                 }
             }
-            if self.may_forget {
-                self.remembered.forget(&about.test, seed);
-            }
+            self.remembered.note_pass(&about.test, seed);
         }
         Ok(Some(outcome))
     }

@@ -13,7 +13,7 @@ use labscan::rubric::Rubric;
 use labscan::scorecard::{self, Mark};
 use labscan::{Warning, test_names};
 use labsupervisor::describe;
-use labsupervisor::outcome::{Outcome, Status};
+use labsupervisor::outcome::{NO_SCORE, Outcome, Status};
 use labsupervisor::terminal::fit;
 
 use crate::course::read_course;
@@ -124,11 +124,19 @@ impl Scoring {
         let counts = if is_alone { String::new() } else { scores.tests(not_run) };
         let caveats = fit(&self.warning.caveats.iter().cloned().collect::<String>());
         let last_line = self.why_no_score(outcomes, &marks).unwrap_or_else(|| scores.points());
-        counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &last_line
+        let count = outcomes.iter().map(|outcome| outcome.remembered_seeds).sum();
+        let seeds = labrun::remembered().summary(count, &self.course.root);
+        seeds + &counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &last_line
     }
 
-    /// Returns a line that says what was run, if that was not every test of its parts on the default seeds.
+    /// Returns a line that says what was run, unless every test of its parts has a verdict on the default seeds.
     fn why_no_score(&self, outcomes: &[Outcome], marks: &[Mark]) -> Option<String> {
+        // A worker may be killed before it has said what its test is worth.
+        let is_needed = |name: &str| self.needed.iter().any(|about| about.test == name);
+        let mut errors = outcomes.iter().filter(|outcome| outcome.is_harness_error());
+        if errors.any(|outcome| self.points_of(outcome).1 > 0.0 || is_needed(&outcome.name)) {
+            return Some(NO_SCORE.to_owned());
+        }
         let graded = marks.iter().filter(|mark| mark.points > 0.0 || mark.is_optional());
         let parts: BTreeSet<&str> = graded.clone().map(|mark| &*mark.about.part).collect();
         let is_missing = |test: &&About| {

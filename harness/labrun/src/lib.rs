@@ -67,9 +67,7 @@ pub use output::log;
 pub use replay::Replay;
 pub use run::tally::{FailedSeed, Tally};
 #[doc(hidden)]
-pub use run::{
-    leaks::is_process_clean, name::name_of_test, rerun::is_release, seeds::answer_supervisor,
-};
+pub use run::{leaks::is_process_clean, name::name_of_test, seeds::answer_supervisor};
 pub use settings::{LogSettings, Seeds, Settings, Timelines};
 #[doc(hidden)]
 pub use settings::{runs_alone, variables};

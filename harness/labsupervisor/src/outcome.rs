@@ -32,6 +32,8 @@ pub struct Outcome {
     pub other_runs: Option<String>,
     /// `true` if the test passed the requested seeds, and then failed a remembered one.
     pub fails_remembered_seed: bool,
+    /// The number of remembered seeds that ran, once the test had passed the requested ones. Some may be among those.
+    pub remembered_seeds: usize,
     /// The result lines of the scenarios that passed, one per scenario, including their measurements.
     pub passes: String,
     /// The names of the columns in `passes`.
@@ -159,3 +161,6 @@ pub fn mark_missing(record: &mut RunRecord, how: &str, culprit: Culprit, rerun: 
     record.signature = Some(format!("no record: {how}"));
     record.report = Some(report);
 }
+
+/// The line that replaces the score if a graded test has no verdict, because the harness or the machine has failed.
+pub const NO_SCORE: &str = "No score: a test has no verdict. Run the tests again.\n";

@@ -1,11 +1,11 @@
-//! A seed that has failed is run again until it passes.
+//! A seed that has failed keeps being run.
 
 use std::path::PathBuf;
 use std::{env, fs, process};
 
 use labrecord::{About, Record, RunRecord, Seed, Verdict};
 use labrun::Test;
-use labsupervisor::remembered::{MAX_PER_TEST, Remembered};
+use labsupervisor::remembered::{MAX_FAILING, MAX_PASSING, Remembered};
 use labworld::{Failure, Premise};
 
 use super::screen::screen;
@@ -34,9 +34,20 @@ fn victim() {
                 Failure::safety("a rare bug").raise()
             }
             "exits" if seed == RARE => process::exit(0),
+            "killed" => _ = process::Command::new("sh").args(["-c", "kill -9 $PPID"]).status(),
+            "hoards" => loop {
+                std::mem::forget(std::hint::black_box(Vec::<u8>::with_capacity(1 << 20)));
+                labrt::thread::yield_now();
+            },
             _ => {}
         }
     });
+}
+
+fn failure(seed: Seed) -> RunRecord {
+    let [test, lab, part, title] = [VICTIM, "", "9R", ""].map(str::to_owned);
+    let about = About { test, lab, part, title, points: 1 };
+    RunRecord::new(Record { verdict: Verdict::Safety, ..Record::new(&about, seed) })
 }
 
 /// A target folder with this test binary in it, and thus with its own remembered seeds.
@@ -72,8 +83,8 @@ impl Target {
 }
 
 #[test]
-fn a_seed_fails_its_test_until_it_passes() {
-    let target = Target::new("remembered-until-it-passes");
+fn a_seed_stays_remembered_when_it_passes() {
+    let target = Target::new("remembered-after-a-pass");
     target.run("fails", "LAB_SEED=0x5eed");
     assert!(target.run("fails", "LAB_REMEMBER=no").ends_with(FULL_MARKS));
     assert!(target.run("fails", "LAB_SEED=1").contains("1 passed"));
@@ -87,8 +98,47 @@ fn a_seed_fails_its_test_until_it_passes() {
     }
     assert_eq!(fs::read_to_string(records).unwrap().lines().count(), 10);
 
-    assert!(target.run("fixed", "").ends_with(FULL_MARKS));
-    assert!(!target.has_timeline() && target.list().seeds(VICTIM).is_empty());
+    let text = target.run("fixed", "");
+    assert!(text.contains("Remembered seeds run: 1.") && text.ends_with(FULL_MARKS), "{text}");
+    assert!(!target.has_timeline());
+
+    // That was only an experiment, which is now undone.
+    assert!(target.run("fails", "").ends_with(STILL_FAILS));
+    fs::remove_dir_all(target.0.join("lab/remembered")).unwrap();
+    let text = target.run("fails", "");
+    assert!(!text.contains("Remembered") && text.ends_with(FULL_MARKS), "{text}");
+}
+
+#[test]
+fn few_passing_seeds_are_kept_and_default_ones_do_not_replace_them() {
+    let target = Target::new("remembered-passing");
+    let fail_and_fix = |seeds: &[Seed]| {
+        for seed in seeds {
+            target.list().remember(&failure(*seed));
+        }
+        target.run("fixed", "")
+    };
+    assert!(fail_and_fix(&[1, 2, 3, 4, RARE.0].map(Seed)).contains("Remembered seeds run: 5."));
+    assert_eq!(target.list().seeds(VICTIM), [RARE, Seed(4)]);
+
+    fail_and_fix(&Vec::from_iter((0..10).map(|n| Seed::derived(VICTIM, n))));
+    assert_eq!(target.list().seeds(VICTIM).len(), 10 + MAX_PASSING);
+    assert!(target.run("fails", "").ends_with(STILL_FAILS));
+}
+
+#[test]
+#[cfg(unix)]
+fn a_worker_that_is_killed_gives_no_score_and_no_seed() {
+    let target = Target::new("remembered-killed");
+    let text = target.run("killed", "--test-threads=1");
+    assert!(text.ends_with("\nNo score: a test has no verdict. Run the tests again.\n"), "{text}");
+    assert!(target.list().seeds(VICTIM).is_empty());
+
+    let text = target.run("hoards", "--test-threads=1");
+    assert!(
+        text.contains("too much memory") && text.ends_with("\nPoints: 0 of 1 in 9R\n"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -136,14 +186,11 @@ fn a_replay_that_no_longer_matches_gets_the_verdict_of_its_seed() {
 #[test]
 fn the_list_is_bounded_and_survives_damage() {
     let target = Target::new("remembered-damage");
-    let [test, lab, part, title] = [VICTIM, "", "9R", ""].map(str::to_owned);
-    let about = About { test, lab, part, title, points: 1 };
     for seed in 0..100 {
-        let record = Record { verdict: Verdict::Safety, ..Record::new(&about, Seed(seed)) };
-        target.list().remember(&RunRecord::new(record));
+        target.list().remember(&failure(Seed(seed)));
     }
     let seeds = target.list().seeds(VICTIM);
-    assert_eq!((seeds.len(), seeds[0]), (MAX_PER_TEST, Seed(99)));
+    assert_eq!((seeds.len(), seeds[0]), (MAX_FAILING, Seed(99)));
 
     let list = target.0.join("lab/remembered");
     for name in

@@ -76,6 +76,17 @@ fn only_graded_tests_share_a_worker() {
     Workspace::new().expect_passes("", &["reuse::ungraded"], "abcd u");
 }
 
+/// A process for each would make a finished part half as slow again.
+#[test]
+fn remembered_seeds_share_the_worker_too() {
+    let list = labrun::artefact_folder().join("remembered");
+    fs::create_dir_all(&list).unwrap();
+    fs::write(list.join("sample_9R.b-0x5eed"), "").unwrap();
+    let (output, processes) = Workspace::new().run("", &["LAB_REMEMBER=yes"]);
+    output.has("Remembered seeds run: 1.");
+    assert_eq!((&*processes, output.count("4 seeds")), ("abbcd", 4), "{}", output.0);
+}
+
 #[test]
 fn a_worker_is_not_reused_after_anything_but_a_clean_pass() {
     let workspace = Workspace::new();

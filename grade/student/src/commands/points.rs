@@ -17,6 +17,7 @@ use labrecord::About;
 use labrecord::standing::rounded;
 use labscan::course::{Course, supplied_reminder};
 use labscan::scorecard::{self, Mark};
+use labsupervisor::outcome::NO_SCORE;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 
@@ -33,7 +34,8 @@ struct Standing<'a> {
     tests: Result<Vec<Test>, CompileError>,
 }
 
-/// Prints the points. Failing tests are not an error, because students implement one part at a time.
+/// Prints the points. Failing tests are not an error, because students implement one part at a time. A test
+/// without a verdict is.
 pub fn run(root: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
@@ -87,7 +89,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     for (mut standing, binary) in builds {
         if let (Ok(tests), Some(binary)) = (&mut standing.tests, binary) {
             let stop = &AtomicBool::new(false);
-            let runner = Runner { root: &build.root, binary: &binary, may_forget: true, stop };
+            let runner = Runner { root: &build.root, binary: &binary, stop };
             reused += reuse::score(&runner, standing.lab, tests)?;
             if !course.has_grader() {
                 // Without a grader there is no time limit. Clear the measured times to suppress the warning about slow
@@ -101,6 +103,10 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     }
     let tests: Vec<&Test> =
         standings.iter().flat_map(|standing| standing.tests.iter().flatten()).collect();
+    if tests.iter().any(|test| test.lacks_verdict()) {
+        print(NO_SCORE);
+        return Ok(ExitCode::FAILURE);
+    }
     print(&table(&standings)?);
     print(
         &(reuse::note(reused, &build.root).unwrap_or_default()

@@ -22,7 +22,8 @@ use labrecord::shell;
 use labrecord::{RunRecord, Verdict, words, wrap};
 use labscan::course::Course;
 use labscan::scorecard;
-use labscan::work::{UNUSED, Work};
+use labscan::work::Work;
+use labsupervisor::outcome::NO_SCORE;
 use labworkspace::files::workspace::{self, PRISTINE};
 use labworkspace::files::{has_extension, tarball};
 use labworkspace::labs::test_names::crate_and_part;
@@ -48,14 +49,6 @@ pub struct Options {
     out: PathBuf,
 }
 
-/// A submission whose archive has been written, and whose tests are ready to run.
-struct Packed {
-    course: Course,
-    outcome: Outcome,
-    /// `true` if the student has changed nothing that the grader would discard.
-    is_as_graded: bool,
-}
-
 /// Packages and tests the work. Failing tests are not an error, because students submit one part at a time.
 ///
 /// If a lab is rejected or cannot be tested, the exit code is 1, but the archive is still written so that the other
@@ -63,7 +56,7 @@ struct Packed {
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let out = options.out.display();
     let has_older = has_earlier_submission(&options.out)?;
-    let Packed { course, outcome, is_as_graded } = pack(&options.out, root).map_err(|error| {
+    let (course, outcome) = pack(&options.out, root).map_err(|error| {
         if has_older {
             anyhow!("{error:#}\n\n{out} is from an earlier run, and has not been updated.")
         } else {
@@ -73,9 +66,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 
     let stop = process::stop_at_signals()?;
     let mut all = Vec::new();
-    for Suite { binary, mut tests, has_same_crates } in outcome.suites {
-        let may_forget = is_as_graded && has_same_crates;
-        Runner { root: &course.root, binary: &binary, may_forget, stop: &stop }
+    for Suite { binary, mut tests } in outcome.suites {
+        Runner { root: &course.root, binary: &binary, stop: &stop }
             .score_on_all_seeds(&mut tests)?;
         all.extend(tests);
     }
@@ -84,6 +76,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let is_interrupted = stop.load(Relaxed);
     if is_interrupted {
         print(&format!("\nInterrupted. {out} is complete, but has not been fully tested.\n"));
+    } else if all.iter().any(Test::lacks_verdict) {
+        print(NO_SCORE);
     } else {
         print(&table(&all)?);
         print(&scoring::notes(&Vec::from_iter(&all), &course));
@@ -103,8 +97,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(if is_interrupted { INTERRUPTED.into() } else { ExitCode::SUCCESS })
 }
 
-/// Reads the work once, builds it, and writes it to the archive `out`.
-fn pack(out: &Path, root: &Path) -> Result<Packed> {
+/// Reads the work once, builds it, and writes it to the archive `out`. The tests are then ready to run.
+fn pack(out: &Path, root: &Path) -> Result<(Course, Outcome)> {
     let root = workspace::find(root)?;
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; this command needs a complete handout"))?;
@@ -139,7 +133,6 @@ fn pack(out: &Path, root: &Path) -> Result<Packed> {
     submission.files = workspace::sources(&submission.files, &handed_in(&labs, &untouched));
 
     let mut ignored = changes::elsewhere(&root, &pristine, &present, &labs);
-    let is_as_graded = ignored.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
     ignored.extend(submission.ignored.clone());
     print(&changes::listed(&ignored));
     scan::report(&course, &submission, &labs, MAX_FINDINGS);
@@ -166,7 +159,7 @@ fn pack(out: &Path, root: &Path) -> Result<Packed> {
         print(&format!("  {:>8} {path}\n", contents.len()));
     }
     print("Testing the archive. Ctrl-C ends the tests and keeps it.\n");
-    Ok(Packed { course, outcome, is_as_graded })
+    Ok((course, outcome))
 }
 
 /// Returns the crates to put in the archive: the student's crates for each started lab and for its prerequisites.

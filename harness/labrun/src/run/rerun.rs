@@ -69,7 +69,7 @@ fn this_program() -> String {
 }
 
 /// Returns `true` if this is a release build, which checks neither overflows nor debug assertions.
-pub fn is_release() -> bool {
+fn is_release() -> bool {
     // Each seed needs this for its `rerun` command, and it takes several system calls.
     static IS_RELEASE: LazyLock<bool> = LazyLock::new(|| {
         let program = env::current_exe().unwrap_or_default();

@@ -152,7 +152,7 @@ pub fn runs_alone(settings: &Settings) -> bool {
 
 impl Settings {
     /// The default number of seeds for each test.
-    pub(crate) const RUNS: u64 = 10;
+    pub(crate) const RUNS: u64 = labsupervisor::remembered::DEFAULT_SEEDS;
 
     /// The time budget that `yes` selects for [`shrink`](Self::shrink) or [`when`](Self::when). It is the default for
     /// hunts and explorations.

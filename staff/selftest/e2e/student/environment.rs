@@ -147,7 +147,11 @@ fn harness_errors_name_their_cause() {
     let mut terminal = Terminal::open(&labs);
     terminal.start(&format!("RUST_TEST_THREADS=1 {LONG_TEST}"));
     labs.ok(&format!("sleep 0.2; kill -KILL {}", terminal.worker()));
-    terminal.wait_for("[101]$").has("SIGKILL").has("Harness error").lacks("check for code");
+    terminal
+        .wait_for("[101]$")
+        .has("SIGKILL")
+        .has("No score: a test has no verdict")
+        .lacks("check for code");
 }
 
 #[test]

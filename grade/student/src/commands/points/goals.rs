@@ -32,7 +32,8 @@ pub(super) fn table(standings: &[Standing]) -> Result<String, fmt::Error> {
     let tests: Vec<&Test> = labs.flat_map(|tests| advice::required(tests)).collect();
     let mut rows = String::new();
     for [name, measurement, label, reference] in goals() {
-        if let Some(Test { mark, runs }) = tests.iter().find(|test| test.mark.about.test == name)
+        if let Some(Test { mark, runs, .. }) =
+            tests.iter().find(|test| test.mark.about.test == name)
             && advice::is_finished(&mark.about.part, &tests)
             && let Some(yours) = mean(runs, measurement)
         {

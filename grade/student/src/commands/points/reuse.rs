@@ -17,7 +17,7 @@ use labworkspace::labs::Lab;
 use serde::{Deserialize, Serialize};
 
 use crate::hash;
-use crate::scoring::{Runner, SEEDS, Test};
+use crate::scoring::{self, Runner, SEEDS, Test};
 use crate::testing::cargo;
 
 #[derive(Serialize, Deserialize)]
@@ -30,7 +30,7 @@ struct Results {
 
 /// Scores a lab's tests on the default seeds. Returns the number of tests whose earlier runs were reused.
 pub(super) fn score(runner: &Runner, lab: &Lab, tests: &mut [Test]) -> Result<u64> {
-    let remembered = runner.remembered();
+    let remembered = scoring::remembered(runner.root);
     if !remembered.is_on() {
         return runner.score_on_default_seeds(tests).map(|()| 0);
     }
@@ -44,7 +44,7 @@ pub(super) fn score(runner: &Runner, lab: &Lab, tests: &mut [Test]) -> Result<u6
     for test in tests.iter_mut() {
         test.runs = earlier.remove(test.name()).unwrap_or_default();
         // A test that has failed in another command may have passed here by luck.
-        if test.failure().is_none() && !remembered.seeds(test.name()).is_empty() {
+        if test.failure().is_none() && !remembered.failing(test.name()).is_empty() {
             test.runs.clear();
         }
         reused += u64::from(!test.runs.is_empty());
@@ -78,5 +78,5 @@ pub(super) fn note(reused: u64, root: &Path) -> Option<String> {
 }
 
 fn folder(root: &Path) -> PathBuf {
-    root.join(cargo::target(root)).join("points")
+    cargo::target(root).join("points")
 }

@@ -13,7 +13,7 @@ use labscan::work::Work;
 use labworkspace::files::{Files, workspace};
 use labworkspace::labs::{Labs, Place, Recipe};
 
-use crate::commands::{scan, switch};
+use crate::commands::scan;
 use crate::scoring::{self, Test};
 use crate::testing::cargo::CompileError;
 use crate::testing::suite::PinnedBinary;
@@ -44,8 +44,6 @@ pub(super) struct Outcome {
 pub(super) struct Suite {
     pub(super) binary: PinnedBinary,
     pub(super) tests: Vec<Test>,
-    /// `true` if the binary takes the same crates from the staff as `cargo test` does in the student's folder.
-    pub(super) has_same_crates: bool,
 }
 
 /// A test binary, or the reason why the build failed.
@@ -94,8 +92,7 @@ impl Rehearsal<'_> {
                 test.mark.forfeit.clone_from(forfeit);
                 tests.push(test);
             }
-            let has_same_crates = self.has_same_crates(&built);
-            outcome.suites.push(Suite { binary, tests, has_same_crates });
+            outcome.suites.push(Suite { binary, tests });
         }
         outcome.failed.reverse();
         Ok(outcome)
@@ -172,12 +169,5 @@ impl Rehearsal<'_> {
             Err(error) if error.is::<CompileError>() => Ok(Err(correct_advice(&error.to_string()))),
             built => built?.pin().map(Ok),
         }
-    }
-
-    fn has_same_crates(&self, recipe: &Recipe) -> bool {
-        let mut supplied = switch::in_use(&self.course.root, self.labs);
-        supplied.extend(self.labs.placed(Place::Src));
-        recipe.staffs.iter().all(|name| supplied.contains(name))
-            && recipe.students.iter().all(|name| !supplied.contains(name))
     }
 }
