@@ -8,6 +8,7 @@ use std::process::Stdio;
 use grade::files::archive;
 use labrecord::Seed;
 use labstudent::testing::cargo;
+use labsupervisor::remembered::Remembered;
 use labworkspace::files::workspace::{self, PRISTINE};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -82,6 +83,28 @@ fn a_fresh_seed_that_fails_keeps_being_run() {
     }
     fail_if(&tree, &format!("seed == {seed}"));
     assert!(graded(&tree, &["points"]).contains("a remembered seed fails"));
+}
+
+#[test]
+fn the_commands_share_their_seeds_wherever_cargo_builds() {
+    for setting in ["build-dir", "target-dir"] {
+        let tree = toy(&format!("configured-{setting}"));
+        fs::create_dir_all(tree.join(".cargo")).unwrap();
+        fs::write(tree.join(".cargo/config.toml"), format!("build.{setting} = 'target/other'"))
+            .unwrap();
+        let tree = with_pristine_copy(tree);
+        let rare = Seed::derived(TEST, 11);
+        fail_if(&tree, &format!("seed == {rare}"));
+        let sweep = command(&tree, &["sweep", TEST, "--runs", "12"]).output().unwrap();
+        assert_eq!(sweep.status.code(), Some(1), "{}", text(&sweep.stderr));
+
+        // A lab's test binary looks for them above its own folder.
+        let folder = tree.join("target/other");
+        assert_eq!(Remembered::new(&folder.join("lab"), []).seeds(TEST), [rare]);
+        assert!(folder.join("debug/build").exists() || folder.join("debug/deps").exists());
+        assert!(graded(&tree, &["points"]).contains("a remembered seed fails"));
+        assert!(graded(&tree, &["submit"]).contains("Points: 0 of 5 in 3A"));
+    }
 }
 
 /// A handout that is nondeterministic: a file decides the verdict of [`TEST`]. Another file counts its runs.
@@ -220,6 +243,20 @@ fn an_edit_during_the_build_is_neither_tested_nor_packed() {
     assert!(graded(&tree, &["submit"]).contains("Points: 0 of 5 in 3A"));
     assert_eq!(packed(&tree)["raft/src/lib.rs"], FAILS.as_bytes());
     assert_eq!(fs::read_to_string(library).unwrap(), WORKS);
+}
+
+#[test]
+fn points_says_if_the_sources_changed_while_it_ran() {
+    const CHANGED: &str = "The sources changed during this run";
+    let tree = toy("edited-during-points");
+    let edit = format!(
+        "fn main() {{ std::fs::write(r\"{}\", \"\").unwrap() }}",
+        tree.join("raft/src/new.rs").display()
+    );
+    fs::write(tree.join("raft/build.rs"), edit).unwrap();
+    assert!(graded(&tree, &["points"]).contains(CHANGED));
+    // Saving the same contents again is no change.
+    assert!(!graded(&tree, &["points"]).contains(CHANGED));
 }
 
 #[test]

@@ -1,11 +1,14 @@
-//! Runs cargo, and finds its target folder.
+//! Runs cargo, and asks it where it builds.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context as _, Result, bail};
+use serde_json::Value;
 
 use crate::files::workspace::resolved;
 
@@ -27,9 +30,22 @@ pub fn run(folder: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<Vec<u8>
     Ok(output.stdout)
 }
 
-/// Returns the target folder that cargo uses for a workspace by default.
+/// Returns the folder in which cargo builds the workspace at `root`. That is `target`, unless the user has configured
+/// `build.target-dir` or `build.build-dir`. A test binary finds the same folder from its own path.
+///
+/// Also returns `target` if cargo cannot read the workspace. The next build reports why.
 pub fn target(root: &Path) -> PathBuf {
-    env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from)
+    thread_local!(static KNOWN: RefCell<BTreeMap<PathBuf, PathBuf>> = RefCell::default());
+    let ask = || {
+        let arguments =
+            ["metadata", "--no-deps", "--format-version=1", "--manifest-path=Cargo.toml"];
+        let metadata: Value = serde_json::from_slice(&run(root, &arguments, &[]).ok()?).ok()?;
+        let folder = Path::new(metadata["build_directory"].as_str()?);
+        // Keep the caller's spelling of `root`, in which cargo has resolved any links.
+        Some(root.join(folder.strip_prefix(metadata["workspace_root"].as_str()?).unwrap_or(folder)))
+    };
+    let find = || ask().unwrap_or_else(|| root.join("target"));
+    KNOWN.with_borrow_mut(|known| known.entry(root.to_owned()).or_insert_with(find).clone())
 }
 
 /// Returns `true` if `folder` is inside a cargo target folder, whether this workspace's or another's.

@@ -10,7 +10,7 @@
 //!   real clock.
 //! - [`rubric`] defines the points for each test and the penalty for a finding.
 //! - [`assessment`] applies the rubric to the findings, and checks the student's dependencies.
-//! - [`restored`] makes cargo rebuild a source file that was replaced by an older one.
+//! - [`sources`] notices changes to the source files, and makes cargo notice them too.
 //! - [`scorecard`] totals a student's results, and notes where the graded score may differ.
 //!
 //! `cargo test`, the student commands and the grader all use this crate, so they apply the same rules. Keep it small:
@@ -39,14 +39,14 @@ pub mod lenient;
 pub mod manifest;
 mod modules;
 mod outline;
-#[cfg(feature = "scan")]
-pub mod restored;
 pub mod rubric;
 #[cfg(feature = "scan")]
 pub mod scanner;
 #[cfg(feature = "scan")]
 pub mod scorecard;
 pub mod simulated;
+#[cfg(feature = "scan")]
+pub mod sources;
 pub mod syntax;
 pub mod test_names;
 #[cfg(feature = "scan")]

@@ -15,7 +15,7 @@ use labworkspace::labs::{Labs, crates_of};
 
 use self::request::Request;
 use crate::testing::cargo::Build;
-use crate::testing::sources::touch_restored;
+use crate::testing::sources;
 use crate::testing::suite::TestBinary;
 
 /// Run a test in a debugger, pausing the whole cluster in one server's code at a given virtual time.
@@ -98,7 +98,7 @@ fn find(wanted: Option<&str>) -> Result<String> {
 /// normal one, and reuses the harness crates that are already compiled.
 fn build(request: &Request, root: &Path) -> Result<TestBinary> {
     let labs = Labs::read(root)?.narrowed_to(std::slice::from_ref(&request.test));
-    touch_restored(root, &labs);
+    sources::refresh(root, &labs);
     let build = Build { root: root.to_owned() };
     let profile = if request.is_release { "release" } else { "dev" };
     for lab in labs.binaries() {

@@ -17,6 +17,7 @@ use labrecord::About;
 use labrecord::standing::rounded;
 use labscan::course::{Course, supplied_reminder};
 use labscan::scorecard::{self, Mark};
+use labscan::sources::Sources;
 use labsupervisor::outcome::NO_SCORE;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
@@ -41,6 +42,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let labs = Labs::of_course(&build.root)?;
     let course = scoring::course(&build.root, &labs)?;
     let edits = Edits::read(&build.root, &labs)?;
+    let tested = sources::refresh(&build.root, &labs);
     let mut builds = Vec::new();
     let mut warnings = Vec::new();
     let mut caveats = BTreeSet::from_iter(supplied_reminder(&build.root, labs.all()));
@@ -108,6 +110,9 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     }
     print(&table(&standings)?);
+    if Sources::read(&build.root, labs.all()) != tested {
+        print("The sources changed during this run, so run it again to score them.\n");
+    }
     print(
         &(reuse::note(reused, &build.root).unwrap_or_default()
             + &scoring::notes(&tests, &course)

@@ -1,6 +1,5 @@
 //! `grade watch`: runs `cargo test` on the current part after every save, and tries fresh seeds in between.
 
-mod edits;
 mod search;
 
 use std::collections::BTreeMap;
@@ -14,14 +13,15 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use console::Term;
 use labrecord::{RenderOptions, Seed};
+use labscan::sources::Sources;
 use labsupervisor::reported;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs, test_names};
 
-use self::edits::Edits;
 use super::{sweep, switch};
 use crate::testing::cargo::{self, Build, CompileError};
 use crate::testing::process::{self, End, Limits};
+use crate::testing::sources;
 
 /// Test the current part whenever you save a file, and try fresh seeds once it passes.
 ///
@@ -57,7 +57,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let labs = Labs::of_course(&root)?.narrowed_to(options.part.as_slice());
     let parts = parts(&labs, options.part.as_deref(), &root)?;
-    let mut edits = Edits::from_now_on(&root, &labs);
+    let read = || Sources::read(&root, labs.used());
+    let _ = read().touch_libraries();
     let build = Build { root: root.clone() };
     let mut watch = Watch { build, labs: &labs, variables, parts, current: 0, failure: None };
 
@@ -67,11 +68,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         if terminal.is_term() {
             terminal.clear_screen()?;
         }
-        let stop = AtomicBool::new(false);
+        let (tested, stop) = (read(), AtomicBool::new(false));
+        sources::refresh(&root, &labs);
         // The scope lasts until the next edit or signal, even if the round ends earlier.
         thread::scope(|scope| {
             scope.spawn(|| {
-                while !quit.load(Relaxed) && !edits.poll() {
+                while !quit.load(Relaxed) && read() == tested {
                     thread::sleep(POLL);
                 }
                 stop.store(true, Relaxed);
@@ -158,7 +160,7 @@ impl Watch<'_> {
         let mut cargo = self.build.command_with(&arguments);
         cargo.arg("--").args(filter).envs(&self.variables);
 
-        let folder = self.build.root.join(cargo::target(&self.build.root)).join("lab");
+        let folder = cargo::target(&self.build.root).join("lab");
         reported::take(&folder);
         let limits = Limits { wall: Duration::MAX, print: 0, stop };
         let End::Ended(status) = process::run(cargo, &limits)? else { return Ok(false) };

@@ -49,7 +49,7 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<Te
     }
 
     let mut command = copy.command_for(lab);
-    command.env("CARGO_TARGET_DIR", target);
+    command.envs(cargo::FOLDERS.map(|name| (name, &target)));
     for package in apart.into_iter().filter_map(|folder| packages.get(folder)) {
         // Any setting other than the default of 256 makes cargo build and cache this package separately.
         command.arg(format!("--config=profile.dev.package.{}.codegen-units=255", package.name));

@@ -136,8 +136,17 @@ fn cargo_test(package: &Path) -> io::Result<Command> {
     let mut cargo = cargo();
     cargo.current_dir(labrun::workspace()).env(PASSED_ON, "yes");
     cargo.args(["test", "--manifest-path"]).arg(package.join("Cargo.toml"));
-    if let Some(profile) = labrun::profile_folder(&env::current_exe()?) {
-        build_in(profile, &mut cargo);
+    let program = env::current_exe()?;
+    if let Some((profile, target)) =
+        labrun::profile_folder(&program).zip(labrun::target_folder(&program))
+    {
+        if !profile.ends_with("debug") {
+            cargo.arg("--profile").args(profile.file_name());
+        }
+        if profile.parent() != Some(target) {
+            cargo.args(["--target", labrt::sim::TARGET]);
+        }
+        cargo.arg("--target-dir").arg(target);
     }
     // Cargo set these variables for this binary. Passing them on would rerun any build script that reads them.
     for (name, _) in env::vars_os() {
@@ -147,47 +156,4 @@ fn cargo_test(package: &Path) -> io::Result<Command> {
         }
     }
     Ok(cargo)
-}
-
-/// Adds the options that make cargo build into the directory `profile`, whose path has the form `TARGET_DIR/PROFILE` or
-/// `TARGET_DIR/TRIPLE/PROFILE`.
-fn build_in(profile: &Path, cargo: &mut Command) {
-    if !profile.ends_with("debug") {
-        cargo.arg("--profile").args(profile.file_name());
-    }
-    let mut build = profile.parent();
-    if let Some(folder) = build.filter(|folder| folder.ends_with(env!("TARGET"))) {
-        cargo.args(["--target", env!("TARGET")]);
-        build = folder.parent();
-    }
-    cargo.arg("--target-dir").args(build);
-}
-
-/// Forces a rebuild of the student crates if this target directory was last used by another copy of the workspace.
-/// Returns `true` if it forced a rebuild.
-///
-/// Cargo cannot tell the two copies apart. It would reuse the other copy's build whenever that build is newer than this
-/// copy's sources.
-pub(super) fn outdate_builds_of_others(root: &Path, labs: &[Lab]) -> io::Result<bool> {
-    let program = env::current_exe()?;
-    let Some(profile) = labrun::profile_folder(&program) else { return Ok(false) };
-    // A marker file records which workspace last used this target directory. There is one per package version, because
-    // a handout has a different version from the staff workspace, and so shares no builds with it.
-    let note = profile.join(concat!("last-workspace-", env!("CARGO_PKG_VERSION")));
-    let name = root.as_os_str().as_encoded_bytes();
-    let was_built_here = Path::new(env!("CARGO_MANIFEST_DIR")).starts_with(root);
-    if fs::read(&note).map_or(was_built_here, |last| last == name) {
-        return Ok(false);
-    }
-
-    let now = fs::write(&note, name)
-        .and_then(|()| fs::metadata(&note)?.modified())
-        .map_err(|error| io_error("write", &note, &error))?;
-    for name in labs.iter().flat_map(|lab| &lab.crates) {
-        let path = root.join(name).join("src/lib.rs");
-        if let Ok(source) = File::options().read(true).write(cfg!(windows)).open(&path) {
-            source.set_modified(now).map_err(|error| io_error("touch", &path, &error))?;
-        }
-    }
-    Ok(true)
 }

@@ -10,7 +10,7 @@ mod workspace;
 use std::env;
 
 use labrun::variables::is_set;
-use labscan::restored;
+use labscan::sources::Sources;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 
@@ -66,9 +66,8 @@ pub(crate) fn run(
     if is_first {
         let package_has = |filter: &str| cargo::package_has(filter, &workspace.here, arguments);
         others = workspace.route(arguments, &own, package_has)?;
-        is_outdated = cargo::outdate_builds_of_others(&workspace.root, &workspace.labs)?;
         let target = labrun::artefact_folder().with_file_name("");
-        is_outdated |= restored::touch_all(&workspace.root, &workspace.labs, &target);
+        is_outdated = Sources::read(&workspace.root, &workspace.labs).touch_changed(&target);
     } else if let Some(program) = workspace.own_program() {
         workspace.check_filters(&program, &own, arguments)?;
     }

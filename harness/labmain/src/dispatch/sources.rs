@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use labscan::manifest::Lab;
-use labscan::restored::rust_files;
+use labscan::sources::rust_files;
 use labscan::syntax::{tokenize, with_parser_stack};
 use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 use syn::parse::discouraged::Speculative as _;

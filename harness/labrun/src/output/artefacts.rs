@@ -92,9 +92,15 @@ fn folder_of(program: &Path) -> PathBuf {
     // separate working directory, so use a relative path.
     let Some((name, _hash)) = name else { return "target/lab".into() };
     let is_lab = name.trim_end_matches(|c: char| c.is_ascii_digit()) == "lab";
-    let target = profile_of(program).and_then(Path::parent);
-    let target = target.map_or_else(|| workspace().join("target"), Path::to_owned);
+    let target = target_of(program).map_or_else(|| workspace().join("target"), Path::to_owned);
     target.join(if is_lab { "lab" } else { name })
+}
+
+/// Returns the directory in which cargo has built a binary, such as `target`. With `--target` or `build.target`, the
+/// profile directory is one level further down.
+pub fn target_of(program: &Path) -> Option<&Path> {
+    let folder = profile_of(program)?.parent()?;
+    if folder.ends_with(labrt::sim::TARGET) { folder.parent() } else { Some(folder) }
 }
 
 /// Returns the profile directory that contains a binary, such as `target/debug`. Depending on the cargo version, the
@@ -117,6 +123,7 @@ mod tests {
             ("/release/target/debug/deps/lab-01ab", "/release/target/lab"),
             ("/w/target/debug/build/kvsrv-lab/01ab/out/lab2-01ab", "/w/target/lab"),
             ("/w/target/release/build/selftest/01ab/out/selftest-01ab", "/w/target/selftest"),
+            (&format!("/w/target/{}/debug/deps/lab-01ab", labrt::sim::TARGET), "/w/target/lab"),
             ("/debug/work/01ab/lab", "target/lab"),
         ] {
             assert_eq!(folder_of(Path::new(program)), Path::new(folder));

@@ -96,7 +96,7 @@ impl Runner {
 
     /// Adds a failed run's seed to the list of the workspace at `root`.
     pub(crate) fn remember(&self, root: &Path, record: &RunRecord) {
-        let target = root.join(target(root));
+        let target = target(root);
         // A tree that is swept from another workspace may share its target folder, and with it the list.
         let runs_elsewhere = workspace::find(Path::new(".")).is_ok_and(|here| here != root);
         if !runs_elsewhere || target.starts_with(root) {
