@@ -98,8 +98,9 @@ pub(crate) const FORBIDDEN: [(&str, &str); 12] = [
     ),
     ("labrt::oneshot::", "Use `crossbeam_channel::bounded(1)`."),
     (
-        "labrpc::Network labrt::blame:: labrt::budget:: labrt::debugger:: labrt::dying:: labrt::event:: labrt::guard::
-         labrt::harness_only labrt::node:: labrt::place:: labrt::print:: labrt::sim:: labrt::simulate",
+        "labrpc::Network labrt::blame:: labrt::budget:: labrt::debugger:: labrt::dying:: labrt::event::
+         labrt::foreign_locks:: labrt::guard:: labrt::harness_only labrt::node:: labrt::place:: labrt::print::
+         labrt::sim:: labrt::simulate",
         HARNESS,
     ),
 ];
