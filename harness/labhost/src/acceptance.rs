@@ -2,14 +2,16 @@
 //!
 //! Peers may refuse a folder, but cannot vouch for a copy: the one that saw its later saves may be down, or have
 //! forgotten them. Only the operator knows whether a copy is the latest, and says so by deleting the file `accepted`.
+//! A backup may just omit it, so that counts only after a refusal, which leaves the empty file `refused`.
 //!
-//! That file is a *mark*. It names its own birth time, and a new file replaces it whenever the server has saved. A copy is
+//! `accepted` is a *mark*. It names its own birth time, and a new file replaces it whenever the server has saved. A copy is
 //! born later, and an older mark that is written over it names another time. `chown`, `chmod` and `mv` change neither.
 //!
 //! | line | written by |
 //! | --- | --- |
 //! | `3 TIME founder` | `raftd init` |
 //! | `3 TIME ID ROLE SAVES S0 in "name"` | a server. `ROLE` is `founder` if it must have met all other founders |
+//! | `3 copy` | a server that refuses a folder without this file |
 //! | `1 TIME ID`, `1 TIME founder` | release 2027.6 |
 //!
 //! In version 1, and where files have no birth time, `TIME` is the change time (`ctime`) of `lock`. No copying tool can
@@ -29,6 +31,7 @@ use crate::positions::Positions;
 use crate::{Config, recovery};
 
 pub(crate) const FILE: &str = "accepted";
+const REFUSED: &str = "refused";
 
 /// A second mark, in the folder of `raftlab::fs`, which can be restored alone. Its version 2 named only the server.
 const VOLUME: &str = "files/raftlab-volume";
@@ -64,10 +67,10 @@ impl Acceptance {
         let marks = self.marks().filter(|mark| has_all_marks || mark.ends_with(FILE));
         let copy = marks.filter(|mark| !self.is_original(mark, positions)).last();
         let Some(copy) = copy else { return Ok(()) };
-        if positions.is_old_copy() {
-            // Move this sign into `accepted`, or deleting that file would not accept the folder.
-            disk::replace(&self.folder, FILE, b"3 copy\n").and_then(|()| positions.save())?;
+        if !self.folder.join(FILE).exists() {
+            disk::replace(&self.folder, FILE, b"3 copy\n")?; // for the operator to delete
         }
+        disk::replace(&self.folder, REFUSED, b"")?;
         bail!(
             "{} was copied or restored, and an outdated copy can undo acknowledged writes. Put the original back if you \
              can. If you know that {} holds this server's latest data, or all servers go back to one moment, delete its \
@@ -79,8 +82,8 @@ impl Acceptance {
 
     fn is_original(&self, mark: &Path, positions: &Positions) -> bool {
         match read(mark).split_whitespace().collect::<Vec<_>>()[..] {
-            // The operator has deleted it, the power failed before its sync, or the folder is from before 2027.6.
-            [] => !positions.is_old_copy(),
+            [] if mark.exists() => true, // the power failed before its sync
+            [] => self.folder.join(REFUSED).exists() || positions.may_predate_marks(),
             [_, RENEWING, id, ..] => id == self.id,
             ["1" | "3", time, id, ref rest @ ..] => {
                 let is_in_place = birth(mark).as_deref() == Some(time)
@@ -107,6 +110,7 @@ impl Acceptance {
     pub(crate) fn accept(&self, positions: &Positions) -> io::Result<()> {
         let line = format!("3 {RENEWING} {}\n", self.claim(positions));
         disk::replace(&self.folder, FILE, line.as_bytes())?;
+        let _ = fs::remove_file(self.folder.join(REFUSED));
         disk::make_private(&self.folder);
         let _ = positions.save(); // the server keeps trying, and logs the error
         let lock = File::options().write(true).open(self.folder.join(LOCK))?;

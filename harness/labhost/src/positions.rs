@@ -12,7 +12,7 @@
 //! file counts only if the stamp is also in the file `used`, which such a backup empties. The position only tells
 //! that the folder [was restored](crate::acceptance), and must not invalidate the file: a backup of a running server copies
 //! its files at different moments, and such backups are the ones to refuse. Release 2027.3 reads only the first frame, so a
-//! downgraded server still remembers its peers. Version 3 has the same fields, and means that a missing `accepted` was deleted.
+//! downgraded server still remembers its peers. Version 3 has the same fields, and means that the folder has had the file `accepted`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -73,8 +73,8 @@ pub(crate) struct Positions {
     seen: Mutex<Seen>,
     /// This server's position according to the file, when the process started.
     recorded: u64,
-    /// Whether that file was from a release before 2027.7.
-    is_old: bool,
+    /// Whether that file had the latest version.
+    is_latest: bool,
     /// What this process has last written.
     saved: Mutex<Option<(Seen, u64)>>,
 }
@@ -87,7 +87,7 @@ impl Positions {
     ) -> Positions {
         let stamp = read_stamp(folder).unwrap_or(run);
         let bytes = fs::read(folder.join(FILE)).unwrap_or_default();
-        let (seen, recorded, is_old) = parse(&bytes, stamp).unwrap_or_default();
+        let (seen, recorded, is_latest) = parse(&bytes, stamp).unwrap_or_default();
         Positions {
             folder: folder.to_owned(),
             stamp,
@@ -96,7 +96,7 @@ impl Positions {
             durable,
             is_probing: true.into(),
             recorded,
-            is_old,
+            is_latest,
             saved: Mutex::default(),
             seen: Mutex::new(seen),
         }
@@ -121,9 +121,9 @@ impl Positions {
         })
     }
 
-    /// Returns `true` if this file alone reveals a copy from an earlier release, which may never have had `accepted`.
-    pub(crate) fn is_old_copy(&self) -> bool {
-        self.is_old && (self.is_backdated() || !self.has_state_of(0))
+    /// Returns `true` if the folder may never have had the file `accepted`, and shows no sign of being a copy.
+    pub(crate) fn may_predate_marks(&self) -> bool {
+        !self.is_latest && !self.is_backdated() && self.has_state_of(0)
     }
 
     pub(crate) fn saves(&self) -> u64 {
@@ -173,14 +173,14 @@ fn read_stamp(folder: &Path) -> Option<u64> {
     fs::read_to_string(folder.join(USED)).ok()?.parse().ok()
 }
 
-/// Returns the positions of the peers and of this server, and whether the version is an old one. Returns `None` if the
+/// Returns the positions of the peers and of this server, and whether the version is the latest. Returns `None` if the
 /// file is damaged, or does not belong to a folder with this stamp.
 fn parse(bytes: &[u8], stamp: u64) -> Option<(Seen, u64, bool)> {
     let (mut rest, mut seen, mut body) = (bytes, Vec::new(), Vec::new());
     frame::read(&mut rest, bytes.len(), &mut seen).ok().filter(|number| *number == 1)?;
     let version = frame::read(&mut rest, bytes.len(), &mut body).unwrap_or(1);
     let (its_stamp, saves) = if version > 1 { labgob::from_bytes(&body).ok()? } else { (stamp, 0) };
-    (its_stamp == stamp).then_some((labgob::from_bytes(&seen).ok()?, saves, version < VERSION))
+    (its_stamp == stamp).then_some((labgob::from_bytes(&seen).ok()?, saves, version >= VERSION))
 }
 
 #[cfg(test)]

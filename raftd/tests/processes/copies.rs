@@ -15,6 +15,16 @@ pub(crate) fn accept(cluster: &Cluster, server: usize) {
     fs::remove_file(cluster.path(server, "/accepted")).unwrap();
 }
 
+/// Starts each server alone, and accepts its folder once it has refused it.
+pub(crate) fn accept_all(cluster: &Cluster) {
+    for server in cluster.servers() {
+        cluster.revive(server).unwrap();
+        let words = eventually(|| cluster.ensure_running().err()).to_string();
+        assert!(words.contains(ADVICE), "{server}: {words}");
+        accept(cluster, server);
+    }
+}
+
 /// Returns what stands for the time of a server's `accepted` in release 2027.6, and where files have no birth time.
 pub(crate) fn lock_time(cluster: &Cluster, server: usize) -> String {
     let lock = fs::metadata(cluster.path(server, "/lock")).unwrap();
@@ -44,6 +54,8 @@ fn every_restore_is_refused_until_the_operator_accepts_it() {
     for restore in [
         "rm -r S0; cp -Rp backup S0",
         "rm -r S0; cp -R backup S0",
+        "rm -r S0 backup/accepted; cp -Rp backup S0",
+        "rm S0/accepted backup/accepted; cp backup/* S0",
         "tar cf backup.tar -C backup .; tar xf backup.tar -C S0",
         "cp -p backup/* S0",
         "cp backup/* S0",
@@ -55,11 +67,13 @@ fn every_restore_is_refused_until_the_operator_accepts_it() {
         call(&cluster, 0, &["SET", "k", "new"]);
         cluster.stop();
         shell(&cluster, restore);
-        let before = contents(&cluster.path(0, ""));
+        let mut before = contents(&cluster.path(0, ""));
         for _ in 0..2 {
             let words = refusal(&cluster);
             assert!(words.contains("status: 2") && words.contains(ADVICE), "{restore}: {words}");
         }
+        before.entry(cluster.path(0, "/accepted")).or_insert(b"3 copy\n".into());
+        before.insert(cluster.path(0, "/refused"), Vec::new());
         assert!(contents(&cluster.path(0, "")) == before, "{restore}");
 
         accept(&cluster, 0);
@@ -94,9 +108,12 @@ fn peers_do_not_vouch_for_a_copy_and_refuse_one_that_the_operator_has_accepted()
     cluster.revive(0).unwrap();
     call(&cluster, 0, &["SET", "k", "new"]);
 
-    cluster.kill(0);
+    cluster.stop();
     shell(&cluster, "rm -r S0; cp -Rp backup S0");
+    assert!(refusal(&cluster).contains(ADVICE));
     accept(&cluster, 0);
+    cluster.revive(1).unwrap();
+    eventually(|| cluster.address(1));
     assert!(refusal(&cluster).contains("S1 reports that S0 had made"));
 }
 
@@ -111,12 +128,7 @@ fn a_whole_cluster_goes_back_to_its_backup() {
     cluster.kill_all();
 
     shell(&cluster, "rm -r S0 S1 S2; tar xf backup.tar");
-    cluster.heal().unwrap();
-    for server in cluster.servers() {
-        let words = eventually(|| cluster.ensure_running().err()).to_string();
-        assert!(words.contains(ADVICE), "{server}: {words}");
-    }
-    cluster.servers().for_each(|server| accept(&cluster, server));
+    accept_all(&cluster);
     cluster.heal().unwrap();
     for server in cluster.servers() {
         assert_eq!(call(&cluster, server, &["APPEND", "k", "+"]), (server + 4).to_string());

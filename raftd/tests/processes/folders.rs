@@ -10,7 +10,7 @@ use std::process::Command;
 use labhost::frame;
 use labreal::Cluster;
 
-use crate::copies::accept;
+use crate::copies::accept_all;
 use crate::members::member;
 use crate::{RAFTD, call, cluster, eventually, extended, figure, founded, options, raftd};
 
@@ -94,14 +94,14 @@ fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
     let state = cluster.path(1, "/state");
     restore(&old[0]);
     fs::write(&state, &middle[1][&state]).unwrap();
-    cluster.servers().for_each(|server| accept(&cluster, server));
+    accept_all(&cluster);
     cluster.revive(1).unwrap();
     eventually(|| cluster.address(1));
     assert!(refusal(&cluster).contains("older copy"));
 
     cluster.kill_all();
     old.iter().for_each(restore);
-    cluster.servers().for_each(|server| accept(&cluster, server));
+    accept_all(&cluster);
     cluster.heal().unwrap();
     assert_eq!(call(&cluster, 0, &["GET", "k"]), "old");
 }
@@ -111,7 +111,8 @@ fn a_folder_that_was_moved_can_be_put_back() {
     let cluster = acquainted("moved");
     // S1 must not take the empty folder for S0's, even if it has never met S0, like a founder from an earlier release.
     cluster.kill_all();
-    accept(&cluster, 1);
+    let mark = cluster.path(1, "/accepted");
+    fs::write(&mark, fs::read_to_string(&mark).unwrap().replace("founder", "member")).unwrap();
     let file = cluster.path(1, "/identity");
     let mut identity: serde_json::Value =
         serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();

@@ -165,8 +165,8 @@ fn a_power_loss_drops_a_save_that_was_not_synced() {
     let before = fs::read(&file).unwrap();
     call(&["SET", "k", "cached"]);
     cluster.kill(0);
-    // Puts the mark back to where it is until the sync returns. `accepted` would not know of that save yet.
-    copies::accept(&cluster, 0);
+    // Puts the mark back to where it is until the sync returns. `accepted` would not know of that save, and may be empty.
+    fs::write(cluster.path(0, "/accepted"), "").unwrap();
     fs::File::options().write(true).open(file).unwrap().write_all(&before[..24]).unwrap();
     trial::run(&cluster, &Schedule(vec![(0, Step::PowerLoss)])).unwrap();
     cluster.heal().unwrap();
