@@ -358,6 +358,25 @@ mod tests {
     }
 
     #[test]
+    fn a_stall_does_not_hide_a_pause_point() {
+        let points = |stalls: bool| {
+            let run = sim::run(Config::default(), move || {
+                if stalls {
+                    sim::stall_tasks(|_| true);
+                }
+                at_every_pause_point("labrt/src/gap.rs", |_| sleep(Duration::from_secs(100)));
+                let (sender, _receiver) = crate::channel::unbounded();
+                let sends =
+                    crate::thread::spawn(move || (0..2000).try_for_each(|n| sender.send(n)));
+                sends.join().unwrap().unwrap();
+                sim::elapsed().as_secs() / 100
+            });
+            run.result.unwrap()
+        };
+        assert_eq!(points(true), points(false));
+    }
+
+    #[test]
     fn a_new_task_can_be_paused_before_it_runs() {
         let run = sim::run(Config::default(), || {
             at_pause_points("labrt/src/gap.rs", |point| {

@@ -216,22 +216,18 @@ pub(crate) fn preemption_point_at(place: StallPlace) {
         Mode::Simulated | Mode::Outside => {}
     }
     let location = Location::caller();
-    match kernel::with(|kernel| kernel.interruption(location)) {
-        Some(Interruption::Stall(micros)) => stall::offer(micros, Some(place), None),
-        Some(interruption) => interrupt(interruption),
-        None => {}
+    if let Some(interruption) = kernel::with(|kernel| kernel.interruption(location)) {
+        interrupt(interruption, place);
     }
 }
 
 #[inline(never)]
 #[track_caller]
-pub(crate) fn interrupt(interruption: Interruption) {
+pub(crate) fn interrupt(interruption: Interruption, place: StallPlace) {
     match interruption {
         Interruption::Polls => stop_polling(Location::caller()),
         Interruption::Preempted => preempt(),
-        Interruption::Stall(micros) => {
-            stall::offer(micros, Some(StallPlace::Before(Location::caller())), None);
-        }
+        Interruption::Stall(micros) => stall::offer(micros, Some(place), None),
         Interruption::Gap => {}
     }
     if kernel::with(|kernel| kernel.gap_hook.is_some()) {

@@ -68,7 +68,9 @@ fn wait<G>(
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
     match mode() {
-        Mode::Simulated if let Some(interruption) = interruption => task::interrupt(interruption),
+        Mode::Simulated if let Some(interruption) = interruption => {
+            task::interrupt(interruption, stall::StallPlace::Before(Location::caller()));
+        }
         Mode::Simulated => task::preemption_point(),
         Mode::Observing => return observed(try_take()),
         Mode::Real | Mode::Outside => return block_thread(try_take_for),
