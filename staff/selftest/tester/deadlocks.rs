@@ -77,12 +77,17 @@ fn report<S: Fn()>(design: &str, _in_this_test: S) -> String {
 
 #[test]
 fn a_deadlock_between_apply_and_snapshot_names_both_in_any_design() {
-    for (design, wait) in [("loop", "a message"), ("select", "a message"), ("lock", "a mutex")] {
+    for (design, wait) in [
+        ("loop", "a message"),
+        ("select", "a message"),
+        ("lock", "a mutex"),
+        ("woken", "a message"),
+    ] {
         let report = report(design, || ());
         let (_, earlier) = report.split_once(" earlier ").expect(&report);
         let service = format!(
-            "the service cannot receive from `apply`, because its call of snapshot() waits for \
-             {wait} at staff/selftest/solution/src/appliers.rs:"
+            "nobody reads `apply` while snapshot() waits for {wait} at \
+             staff/selftest/solution/src/appliers.rs:"
         );
         assert!(earlier.contains(&service), "{design}: {report}");
         let blames_lock = report.contains("hint check which locks a task holds");

@@ -1,6 +1,7 @@
 //! Ways to deadlock `apply` with `snapshot`, each in front of a correct Raft.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use labrt::channel::{Receiver, Sender, never, select, unbounded};
 use labrt::sync::Mutex;
@@ -34,15 +35,32 @@ pub(crate) fn start(
             }
         }
     });
-    let locks = design == "lock";
+    let (locks, is_woken) = (design == "lock", design == "woken");
     Box::new(move || {
         // Gives the next entry time to reach the task.
-        thread::sleep(std::time::Duration::from_millis(50));
+        thread::sleep(Duration::from_millis(50));
         if locks {
             drop(state.lock());
         } else {
             let (reply, done) = unbounded();
-            _ = (inbox.send(reply), done.recv());
+            _ = inbox.send(reply);
+            if is_woken {
+                let heartbeats = heartbeats();
+                while done.try_recv().is_err() && heartbeats.recv().is_ok() {}
+            } else {
+                _ = done.recv();
+            }
         }
     })
+}
+
+/// Wakes its receiver regularly, as a condition variable that every event notifies would.
+fn heartbeats() -> Receiver<()> {
+    let (beat, beats) = unbounded();
+    thread::spawn(move || {
+        while beat.send(()).is_ok() {
+            thread::sleep(Duration::from_millis(20));
+        }
+    });
+    beats
 }

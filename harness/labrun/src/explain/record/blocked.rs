@@ -18,8 +18,6 @@ const LONG: Micros = 100_000;
 /// The tester's task that receives from `apply`, and calls `snapshot`.
 const SERVICE: &str = "tester: service";
 
-const IN_SNAPSHOT: &str = "the service cannot receive from `apply`, because its call of snapshot()";
-
 /// What a task waits for when it merely has no work.
 const IDLE: [&str; 5] = [
     "a message",
@@ -49,17 +47,22 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
             |method| run.calls.iter().any(|call| call.method == method && call.from < run.servers);
         // After it has received a command, the service may also call `start` or `get_state`.
         let mut steps = run.events.iter().rev().filter(|event| event.server == Some(server));
-        let may_be_in_snapshot = steps.find_map(|event| match event.what {
-            EventKind::Applied { .. } => Some(false),
-            EventKind::Snapshot { .. } => Some(true),
+        let call = steps.find_map(|event| match event.what {
+            EventKind::Applied { .. } | EventKind::Installed { .. } => Some(None),
+            EventKind::Snapshot { .. } => Some(Some(event.at)),
             _ => None,
-        }) != Some(false);
+        });
         let is_in_snapshot =
-            |task: &LiveTask| may_be_in_snapshot && task.info.name.as_deref() == Some(SERVICE);
+            |task: &LiveTask| call != Some(None) && task.info.name.as_deref() == Some(SERVICE);
+        // `snapshot` may be woken in vain, so its wait begins with the call.
+        let began = |task: &LiveTask| call.flatten().filter(|_| is_in_snapshot(task));
 
         // The first task at each line, with the start of its wait and the number of tasks there.
         let mut lines: Vec<(Micros, &LiveTask, usize)> = Vec::new();
-        let mut stuck: Vec<_> = waits.iter().map(|(since, task)| (micros(*since), task)).collect();
+        let mut stuck: Vec<_> = waits
+            .iter()
+            .map(|(since, task)| (began(task).unwrap_or(micros(*since)), task))
+            .collect();
         stuck.sort_by_key(|(since, _)| *since);
         for (since, task) in stuck {
             let is_idle = is_own(task) && task.waits_for.is_some_and(|what| IDLE.contains(&what));
@@ -90,14 +93,15 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
                 None if is_own(task) => {
                     format!("the task spawned at {}", file_line(task.info.spawned_at))
                 }
-                None if is_in_snapshot(task) => IN_SNAPSHOT.to_owned(),
+                None if is_in_snapshot(task) => "nobody reads `apply` while snapshot()".to_owned(),
                 None => "a call from the test".to_owned(),
             };
             let (what, at) = (task.waits_for?.trim_end_matches(','), file_line(task.at?));
             let more = if count > 1 { &format!(" (with {} more)", count - 1) } else { "" };
-            let text = format!("{who} waits for {what} at {at}, since {}{more}", seconds(since));
-            let what = EventKind::Log { topic: BLOCKED.to_owned(), text };
             let task = is_in_snapshot(task).then(|| SERVICE.to_owned());
+            let date = if task.is_some() { "" } else { &format!(", since {}", seconds(since)) };
+            let text = format!("{who} waits for {what} at {at}{date}{more}");
+            let what = EventKind::Log { topic: BLOCKED.to_owned(), text };
             Some(Event { at: since, server: Some(server), task, what })
         };
         for event in lines.into_iter().filter_map(describe).collect::<Vec<_>>() {
