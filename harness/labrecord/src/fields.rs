@@ -15,7 +15,7 @@ pub const SERVICE: &str = "service";
 
 /// The `fields` line for a Raft that shows no state at all. It is in a table because handouts move the book's pages,
 /// and rewrite the paths in those tables.
-pub const NO_STATE: &str = include_str!("advice/no_state.tsv");
+pub const NO_STATE: &str = include_str!("advice/no_state.tsv").trim_ascii_end();
 
 const MOST_LINES: usize = 8;
 
@@ -71,12 +71,12 @@ struct Held<'a> {
     gone: Micros,
     /// Whether the field has this value on all servers, throughout the run.
     is_constant: bool,
-    /// Whether it is in an item whose key the failure concerns, such as a lagging follower's.
+    /// Whether the failure concerns its name, or the key of its item, such as a lagging follower's.
     has_key: bool,
 }
 
 /// Returns the text of a report's `fields` lines, or `None` if the server has no field that changes. The failure
-/// concerns the items of collections that have one of these `keys`.
+/// concerns the fields and the items of collections that these `keys` name.
 pub fn summary(fields: &[Field], blamed: &Stop, keys: &[String]) -> Option<String> {
     let is_shown = |field: &&Field| field.node == blamed.node && !is_hidden(&field.name);
     let own: Vec<_> = fields.iter().filter(is_shown).collect();
@@ -127,7 +127,8 @@ impl<'a> Held<'a> {
         let next = field.changes.get(place + 1);
         let (until, gone) = next.map_or((Micros::MAX, Micros::MAX), |next| (next.after, next.at));
         let value = since.value.as_deref()?;
-        let mut words = field.name.split_terminator(['[', ']']).skip(1).step_by(2);
+        let items = field.name.split_terminator(['[', ']']).skip(1).step_by(2);
+        let mut words = items.chain([&*field.name]);
         let has_key = words.any(|word| keys.iter().any(|key| key == word.trim_matches('"')));
         Some(Held { name: &field.name, value, since, until, gone, is_constant, has_key })
     }

@@ -292,8 +292,17 @@ fn a_lagging_follower_is_shown_as_its_leader_sees_it() {
         let fields = section(&report, "fields");
         assert!(fields[0].starts_with(&format!("of {leader} at")) && fields.len() <= 8, "{report}");
         assert!(fields.concat().contains(&format!("[{follower}].match_index=i1")), "{report}");
+        assert!(fields.concat().contains(" commit_index=i2"), "{report}");
         assert_eq!(debugged(&report), leader);
     }
+}
+
+#[test]
+fn an_entry_that_is_not_applied_concerns_the_commit_index() {
+    let mut fields: Vec<_> = (1..20).map(|n| (format!("timer_{n}"), n * 1000)).collect();
+    fields.push(("commit_index".to_owned(), 500_000));
+    assert!(!summary(&fields, &[]).contains("commit_index="));
+    assert!(summary(&fields, &["commit_index"]).contains("commit_index="));
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub struct Stops {
     at_failure: Option<Stop>,
     /// The server that the failed check points at, if any.
     pub server: Option<Stop>,
-    /// The words by which a server's collections may know the peers, clients and keys that the failure concerns.
+    /// The words by which a server may know the fields, peers, clients and keys that the failure concerns.
     pub keys: Vec<String>,
     verdict: Verdict,
     /// The times at which requests and replies reached each node.
@@ -37,7 +37,11 @@ impl Stops {
         let mut keys = keys_of_clients(&subject);
         let server = subject.blamed().and_then(|group| {
             let named = &subject.verdict.subject.servers;
-            let (server, at) = leader(&subject, group).unwrap_or((*named.last()?, subject.end));
+            let leader = leader(&subject, group);
+            keys.extend(
+                leader.iter().flat_map(|_| ["commit_index", "last_applied"]).map(String::from),
+            );
+            let (server, at) = leader.unwrap_or((*named.last()?, subject.end));
             for &peer in named.iter().filter(|peer| **peer != server) {
                 let last = group.run.calls.iter().rfind(|it| (it.from, it.to) == (server, peer));
                 if last.is_none_or(|call| call.request.fate != Fate::NoPath) {
