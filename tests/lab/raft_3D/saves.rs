@@ -1,14 +1,20 @@
 //! These tests end with a crash of all servers, as described in `raft_3D.rs`.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use labrpc::NetEventKind;
+use labrt::time;
+use labtester::choices::ScenarioFault;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
 use labtester::premises::{
     ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SLOW_SERVER_CRASHED,
     SNAPSHOT_INSTALLED,
 };
-use labtester::{Cluster, Purpose, requirements, takes_snapshot_at};
-use raftapi::ServerId;
+use labtester::{Cluster, Failure, Purpose, requirements, takes_snapshot_at, titles};
+use raftapi::harness::Disk as _;
+use raftapi::{LogIndex, ServerId};
 
 use super::{
     COMMAND, MISSED, agree, agree_on_many, lab_3d, restart_all, restart_and_connect, start_many,
@@ -56,21 +62,78 @@ fn an_acknowledged_snapshot_survives_a_crash() {
             }
 
             // So far, saves took no time, so even one that began after the reply was done before the crash.
+            expect_save_before_reply(cluster);
             for _ in 0..2 {
                 install_on_a_slow_disk(cluster);
             }
         });
 }
 
-/// Restarts a follower with a slow disk as soon as it has acknowledged a snapshot.
-fn install_on_a_slow_disk(cluster: &Cluster) {
-    // The follower is down for so many commands that it needs a snapshot.
+/// Keeps a follower down for so many commands that it needs a snapshot, and restarts it without connecting it. Returns
+/// the follower, and the index of the last command.
+fn leave_a_follower_behind(cluster: &Cluster) -> (ServerId, LogIndex) {
     let leader = cluster.expect_settled_leader();
     let follower = cluster.after(leader, 1);
     cluster.crash(follower);
     start_many(cluster, leader, MISSED);
     let last = agree(cluster, 2);
     cluster.restart(follower);
+    (follower, last)
+}
+
+/// Checks that a follower with a slow disk has saved a snapshot by the time that it replies. A crash alone would not
+/// show this, since some leaders send a snapshot again even if it was acknowledged.
+fn expect_save_before_reply(cluster: &Cluster) {
+    let (follower, last) = leave_a_follower_behind(cluster);
+    let (term, disk) = (cluster.newest_term(), cluster.persister(follower));
+    let what = format!("each save of {follower} takes 15 ms");
+    let is_slow = cluster.world().injects(ScenarioFault::HOLD_UP, &what);
+    let [is_slow, is_saved, is_early] = [is_slow, false, false].map(AtomicBool::new).map(Arc::new);
+
+    let (slow, saved, snapshots) = (Arc::clone(&is_slow), Arc::clone(&is_saved), disk.snapshots());
+    disk.before_save(move |_| {
+        if slow.load(Relaxed) {
+            time::sleep(Duration::from_millis(15));
+        }
+    });
+    disk.on_save(move |disk| saved.store(disk.snapshots() > snapshots, Relaxed));
+
+    // Only the last reply counts, because a snapshot may come in chunks.
+    let (watched, early) = (cluster.downgrade(), Arc::clone(&is_early));
+    let name = cluster.name_of(follower).to_owned();
+    cluster.observe_messages(move |event| {
+        if event.kind == NetEventKind::ReplySent
+            && event.to == name
+            && watched.upgrade().is_some_and(|it| it.purpose(event.method) == Purpose::Snapshot)
+        {
+            early.store(!is_saved.load(Relaxed), Relaxed);
+        }
+    });
+    cluster.connect(follower);
+    cluster.expect_applied(last, 3);
+    cluster.sleep(ELECTION_TIMEOUT / 5);
+    is_slow.store(false, Relaxed);
+
+    // A reply promises nothing if it is a mere receipt, or if it rejects a snapshot that is outdated or not needed.
+    let is_promise = !cluster.answers_are_calls()
+        && cluster.newest_term() == term
+        && cluster.all_faults_applied();
+    if is_promise && is_early.load(Relaxed) {
+        Failure::safety(titles::SNAPSHOT_NOT_SAVED)
+            .servers([follower])
+            .expected("a follower saves a snapshot before it replies (Raft Figures 2 and 13)")
+            .observed(format!(
+                "{follower}, whose disk was slow, replied to a snapshot before it had saved it. \
+                 A crash at that moment would have lost the snapshot"
+            ))
+            .hint("that the reply to InstallSnapshot is sent only after `save` has returned")
+            .raise();
+    }
+}
+
+/// Restarts a follower with a slow disk as soon as it has acknowledged a snapshot.
+fn install_on_a_slow_disk(cluster: &Cluster) {
+    let (follower, last) = leave_a_follower_behind(cluster);
 
     // Its saves take 15 ms. If it replies before the save is done, it loses a snapshot that the leader counts on.
     let connect = || cluster.connect(follower);
