@@ -522,7 +522,9 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             cover_a_put_with_a_snapshot(service);
 
             // A reply takes 6 s. If the clerk has given up on that call and moved on, the reply arrives during the next
-            // get, which must not return the other key's value.
+            // get, which must not return the other key's value. The clerk first finds the leader, or the late reply
+            // would be a follower's refusal.
+            client.get("k");
             let name = client.client().name();
             service.reply_late_to(name, ["k", "absent"], |key| drop(client.get(key)));
         });
