@@ -30,10 +30,11 @@ impl Sources {
         }
         let with_checksum = |file: PathBuf| {
             let hasher = BuildHasherDefault::<DefaultHasher>::new();
-            let checksum = hasher.hash_one((file.strip_prefix(root).ok(), fs::read(&file).ok()));
-            (file, format!("{checksum}\n"))
+            let checksum = hasher.hash_one((file.strip_prefix(root).ok(), fs::read(&file).ok()?));
+            Some((file, format!("{checksum}\n")))
         };
-        Sources(files.into_iter().map(with_checksum).collect())
+        // An unreadable file is no source. Emacs marks a file with unsaved edits by a dangling link, such as `.#lib.rs`.
+        Sources(files.into_iter().filter_map(with_checksum).collect())
     }
 
     /// Returns the checksums, one on each line.

@@ -1,5 +1,26 @@
 use super::*;
 
+fn read(root: &Path) -> Sources {
+    let lab =
+        "name = '3'\ntitle = ''\nparts = []\ncrates = ['raft']\ntests = 'tests'\nbinary = 'lab'";
+    Sources::read(root, [&toml::from_str(lab).unwrap()])
+}
+
+#[test]
+#[cfg(unix)]
+fn an_editors_lock_file_is_no_change() {
+    let root = tempfile::tempdir().unwrap();
+    let src = root.path().join("raft/src");
+    fs::create_dir_all(&src).unwrap();
+    fs::write(src.join("lib.rs"), "").unwrap();
+    let before = read(root.path());
+
+    std::os::unix::fs::symlink("user@host.1234", src.join(".#lib.rs")).unwrap();
+    assert_eq!(read(root.path()), before);
+    fs::write(src.join("log.rs"), "").unwrap();
+    assert_ne!(read(root.path()), before);
+}
+
 #[test]
 fn a_copy_that_shares_the_build_folder_rebuilds_what_differs() {
     let scratch = tempfile::tempdir().unwrap();
@@ -13,10 +34,7 @@ fn a_copy_that_shares_the_build_folder_rebuilds_what_differs() {
             fs::set_times(path, fs::FileTimes::new().set_modified(SystemTime::UNIX_EPOCH)).unwrap();
         }
     }
-    let lab =
-        "name = '3'\ntitle = ''\nparts = []\ncrates = ['raft']\ntests = 'tests'\nbinary = 'lab'";
-    let lab: Lab = toml::from_str(lab).unwrap();
-    let refresh = |root| Sources::read(root, [&lab]).touch_changed(&target);
+    let refresh = |root| read(root).touch_changed(&target);
 
     assert_eq!(
         [&theirs, &theirs, &ours, &ours].map(|root| refresh(root)),
