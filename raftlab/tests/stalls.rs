@@ -1,5 +1,8 @@
 //! Stalls expose races between handlers. They are reported and replayed, and slow a server down only a little.
 
+// Elsewhere, a task does not stall in calls such as `len` by default.
+#![cfg(all(target_os = "linux", target_env = "gnu", not(feature = "no-libc-hooks")))]
+
 mod common;
 
 use std::cell::{Cell, RefCell};

@@ -178,6 +178,10 @@ fn every_strict_default() {
 }
 
 #[test]
+#[cfg_attr(
+    any(not(all(target_os = "linux", target_env = "gnu")), feature = "no-libc-hooks"),
+    ignore = "without the hooks, tasks stall in fewer calls by default"
+)]
 fn stored_replay_files_reproduce_their_stalls() {
     let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored"));
     expect_failure("a_stalled_task", &stored.join("stalls-4.replay"), STALLED);
