@@ -1,6 +1,6 @@
 //! Runs a request's handler, and delivers the reply to the caller.
 
-use std::{sync::Arc, time::Duration};
+use std::{mem::DropGuard, sync::Arc, time::Duration};
 
 use labrt::dying::{Heir, name_heir};
 use labrt::event;
@@ -95,12 +95,13 @@ impl Message {
         let pipe = if has_path { state.pipe(self.route.reply_link) } else { None };
         drop(state);
 
-        let leaving = SendGuard(&self);
+        // An observer may let other tasks run, and one of them may kill the server before the reply is sent.
+        let leaving = DropGuard::new(&*self, Message::abort);
         self.show(NetEventKind::ReplySent);
         if let Some(fault) = fault {
             self.show(fault);
         }
-        leaving.disarm();
+        DropGuard::dismiss(leaving);
         match pipe {
             None => self.carry_reply(&fate, fault, server),
             Some(pipe) => pipe.send(
@@ -161,28 +162,14 @@ impl Message {
         drop(state);
         report_aborted(&self.network, self.call.into_iter().collect());
     }
-}
 
-/// Aborts the call if the server is killed while its reply is being reported to observers.
-///
-/// An observer may let other tasks run, and one of those tasks may kill the server before the reply is sent. The
-/// handler's task then unwinds and drops this guard. Dropping the guard makes the caller get `NoReply`.
-struct SendGuard<'a>(&'a Message);
-
-impl SendGuard<'_> {
-    /// Disarms the guard, because the caller is sure to get an answer from here on.
-    fn disarm(self) {
-        std::mem::forget(self);
-    }
-}
-
-impl Drop for SendGuard<'_> {
-    fn drop(&mut self) {
-        let mut state = self.0.network.state.lock();
-        if let Some(call) = self.0.call.and_then(|key| state.calls.get_mut(key)) {
+    /// Makes the caller get `NoReply`.
+    fn abort(&self) {
+        if let Some(key) = self.call
+            && let Some(call) = self.network.state.lock().calls.get_mut(key)
+        {
             call.phase = Phase::Aborted;
         }
-        drop(state);
-        report_aborted(&self.0.network, self.0.call.into_iter().collect());
+        report_aborted(&self.network, self.call.into_iter().collect());
     }
 }

@@ -6,6 +6,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::mem::DropGuard;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{self, Receiver};
@@ -248,22 +249,11 @@ pub fn quotable(printed: &str) -> String {
 /// Discards this worker's output until the returned guard is dropped. The runner uses this while it explains a failure,
 /// because that takes hundreds of reruns.
 pub fn mute() -> Option<impl Drop> {
-    struct Originals {
-        stdout: File,
-        stderr: File,
-    }
-
-    impl Drop for Originals {
-        fn drop(&mut self) {
-            let _ = system::set_output(&self.stdout, &self.stderr);
-        }
-    }
-
     if !is_exclusive() {
         return None;
     }
-    let stdout = system::copy(&io::stdout()).ok()?;
-    let originals = Originals { stdout, stderr: system::copy(&io::stderr()).ok()? };
+    let copies = (system::copy(&io::stdout()).ok()?, system::copy(&io::stderr()).ok()?);
+    let originals = DropGuard::new(copies, |(out, err)| _ = system::set_output(&out, &err));
     let nowhere = File::options().write(true).open(system::NOWHERE).ok()?;
     system::set_output(&nowhere, &nowhere).ok()?;
     Some(originals)
