@@ -5,7 +5,7 @@
 // panels, the badges and the address all derive from it.
 
 /* global describe, describeField, describeJump, describeTask, kindOfEvent, locate, number, partition, seconds, span */
-/* exported Moment, collectMoments, describeLeg, FATES, HAPPENED */
+/* exported Moment, collectMoments, describeLeg, AT_ONCE, FATES, HAPPENED */
 
 /** The track that repeats the steps of the report. */
 const HAPPENED = "happened";

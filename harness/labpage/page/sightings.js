@@ -4,7 +4,7 @@
 // The tester does not see every step. It looks at a server when that sends a message, among other times, and a look
 // fails while the server's lock is held. So the last recorded state may be out of date, and the page must say so.
 
-/* global lastOf, partition, seconds */
+/* global AT_ONCE, lastOf, partition, seconds */
 /* exported describeSighting, sight */
 
 /** A restarted server is first read within this many microseconds, unless its lock is held. */
@@ -51,7 +51,9 @@ function sight(app, recording, server) {
   const isUnseen = step > last.at && next && !(sent[partition(sent, (/** @type {Message} */ m) => m.sent >= step)]?.sent < next.at);
   if (!lock && !isSaved && !isUnseen) return current;
 
-  if (isUnseen && !lock && showsSelectedField(app, recording, server, next.at)) {
+  // The next look shows the result of this step, unless the server takes another one first.
+  const isLastStep = () => !(steps[partition(steps, (/** @type {number} */ at) => at > t + AT_ONCE)] <= next.at);
+  if (isUnseen && !lock && isLastStep() && showsSelectedField(app, recording, server, next.at)) {
     return { kind: "later", state: states.at(server, next.event), before: state, at: next.at };
   }
   // A request can be sent with the lock held, but a reply leaves after its handler has returned.

@@ -84,6 +84,8 @@ function stateFor(words, server, count, t) {
   if (when === "next") {
     const next = later.find(({ memory }) => memory !== now.memory);
     assert.equal(next.seen, at);
+    // The fields, once the step at the cursor has ended, must confirm that this is not the result of a later step.
+    checkAgainstFields(server, next.memory, Math.min(at, t + 100));
     return next.memory;
   }
   if (when === "last") {
