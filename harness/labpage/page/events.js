@@ -2,7 +2,7 @@
 // The list of events, and the search.
 
 /* global $, describeLeg, link, make, number, partition, seconds */
-/* exported drawEvents, goMatch, matcher, momentRow, plain, showRow */
+/* exported drawEvents, goMatch, matching, momentRow, plain, showRow */
 
 /** How many events are listed before the cursor, and after it. */
 const AROUND = { events: 25, matches: 100 };
@@ -18,18 +18,32 @@ function plain(text) {
 /**
  * Returns a test for whether a `plain` text has all words of a query, in any order.
  * @param {string} query
+ * @param {boolean} bindsValues
  */
-function matcher(query) {
+function matcher(query, bindsValues) {
   /** @type {string[]} */
   const terms = [];
   for (const word of query.split(/\s+/).map((word) => plain(word).trim()).filter(Boolean)) {
     // A bare value belongs to the name before it. Nearly every message has some 3, or some `false`.
-    terms.push(terms.length && /^(\d+|true|false)$/.test(word) ? `${terms.pop()} ${word}` : word);
+    terms.push(bindsValues && terms.length && /^(\d+|true|false)$/.test(word) ? `${terms.pop()} ${word}` : word);
   }
   // T1 is not T12, but a time may lack its last digits.
   const patterns = terms.map((term) => new RegExp(
     `${/^\d/.test(term) ? "(?<!\\d)" : ""}${term.replace(/[^\w ]/g, "\\$&")}${/(?<![\d.])\d+$/.test(term) ? "(?!\\d)" : ""}`));
   return (/** @type {string} */ text) => patterns.every((pattern) => pattern.test(text));
+}
+
+/**
+ * Returns the items that have all words of a query. If some have each value right after its name, returns only those.
+ * @template T
+ * @param {T[]} items
+ * @param {string} query
+ * @param {(item: T) => string} textOf Returns a `plain` text.
+ */
+function matching(items, query, textOf) {
+  const [hasWords, hasValues] = [matcher(query, false), matcher(query, true)];
+  const found = items.filter((item) => hasWords(textOf(item))), exact = found.filter((item) => hasValues(textOf(item)));
+  return exact.length ? exact : found;
 }
 
 /**
@@ -78,8 +92,7 @@ let lastSearch = { query: "", found: [] };
  */
 function search({ recording, query }) {
   if (query !== lastSearch.query) {
-    const isWanted = matcher(query);
-    const similar = recording.moments.filter((m) => isWanted((m.searchable ??= plain(printed(m)))));
+    const similar = matching(recording.moments, query, (m) => (m.searchable ??= plain(printed(m))));
     lastSearch = { query, found: similar.filter((m) => hasQuotations(m, query)) };
   }
   return lastSearch.found;
@@ -102,6 +115,7 @@ function matches(app) {
  */
 function goMatch(app, by) {
   if (!app.query.trim() || !matches(app).length) return;
+  if (app.tab === "fields" && !matches(app).some((m) => m.field)) app.openTab("events");
   app.walk(matches(app), by, true);
   app.near(app.t);
 }

@@ -1,7 +1,7 @@
 // @ts-check
 // The panel with the servers' own fields, as their `Debug` prints them.
 
-/* global $, link, make, matcher, partition, plain, seconds */
+/* global $, link, make, matching, partition, plain, seconds */
 /* exported describeField, drawFields, indexFields */
 
 /** @typedef {{ after: number, at: number, term: number | null, value: string | null }} FieldChange */
@@ -188,8 +188,8 @@ function drawFields(app) {
   // The clicked row stays, even if its field is not chosen any more.
   const isKept = (/** @type {Field} */ field) => field.name === app.field || idOfRow(field) === clickedRow?.id;
   const present = recording.fields.filter((field) => members.includes(field.server) && (valueOf(field) || isKept(field)));
-  const isWanted = matcher(app.query), isNamed = namedByReport(app);
-  const found = present.filter((field) => isWanted(plain(`${field.node} ${field.name} ${valueOf(field) ?? ""}`)));
+  const isNamed = namedByReport(app);
+  const found = matching(present, app.query, (field) => plain(`${field.node} ${field.name} ${valueOf(field) ?? ""}`));
   // A search for something else must not empty the tab.
   const listed = found.length ? present.filter((field) => isKept(field) || found.includes(field)) : present;
   // A service's fields are few, and matter more unless Raft has broken a rule.

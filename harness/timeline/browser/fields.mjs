@@ -93,6 +93,20 @@ export const guiltyField = {
     assert.equal((await search(tab, "fields", "match_index", "#fields .field")).length, 2);
     assert.deepEqual(await search(tab, "fields", "held back", "#fields .field"), await search(tab, "fields", "", "#fields .field"));
   },
+  async "a number is found even if it does not follow the word before it"(tab) {
+    const found = await search(tab, "fields", "match_index 3", "#fields .field");
+    assert.equal(found.length, 1);
+    assert.match(found[0], /S2\].match_indexi3/);
+    assert.ok((await search(tab, "events", "RequestVote true", "#events li")).length);
+  },
+  async "Enter leaves the fields tab if only events match"(tab) {
+    for (const [query, name] of [["match_index", "fields"], ["RequestVote", "events"]]) {
+      await search(tab, "fields", query, "#fields .field");
+      await tab.press("#search", "Enter");
+      assert.ok(await tab.isVisible(`#${name}`), query);
+    }
+    await tab.keyboard.press("Escape");
+  },
   async "a time in the header selects what happened then"(tab) {
     for (const [n, what] of [[0, /S1 accepts "3" as T1:i3/], [1, /S1 applies T1:i3/]]) {
       await tab.locator("#report .happened a", { hasText: "0.671 s" }).nth(n).click();
