@@ -1,6 +1,7 @@
 // Reads the recording in a page and replays it, without any of the page's code or the `timeline` crate's.
 
 import { readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { inflateSync } from "node:zlib";
 
 /** Returns the data in a page, and the run's groups. Each server of a group has its `name`, `events` and `fields`. */
@@ -16,7 +17,7 @@ export function readRecording(path) {
     });
     return group;
   });
-  return { run, story, groups, servers: groups.flatMap(({ servers }) => servers) };
+  return { name: basename(path, ".html"), run, story, groups, servers: groups.flatMap(({ servers }) => servers) };
 }
 
 /** `terms[i]` is the term of entry i. It means nothing below `base`. */

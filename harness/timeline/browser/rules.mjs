@@ -23,7 +23,8 @@ function factsOf({ run, servers }) {
     const isRestored = before.starts > 1 && !before.isRead;
     if (what.state) changes.push({ server, by: what.state, old: before.memory, now: all()[server].memory, all: all(), isRestored });
     if (what.applied) applies.push({ ...what.applied, previous: lastApplied[server] });
-    if (what === "started" || what.applied || what.installed) lastApplied[server] = (what.applied ?? what.installed)?.index;
+    if (what === "started" || what.applied) lastApplied[server] = what.applied?.index;
+    if (what.installed) lastApplied[server] = Math.max(lastApplied[server] ?? 0, what.installed.index);
   }
   const calls = (method) => run.calls.filter((call) => run.methods[call.method].endsWith(method) && servers[call.from]).map((call) => (
     { ...call, asked: contentsOf(run, call.request) ?? {}, told: (call.reply && contentsOf(run, call.reply)) ?? {} }));
@@ -74,8 +75,16 @@ const IS_BROKEN = {
   "each operation appears": (_, { operations }) => operations.some(({ from, to, point }) => to !== undefined && !(from <= point && point <= to)),
 };
 
+/** The rules that some of the stored runs are known to break. */
+const COUNTEREXAMPLES = {
+  "second-vote": ["at most one leader", "one vote in a term", "saved before a reply"],
+  "figure-8": ["a new leader has all entries", "all servers apply the same", "only of entries from its own term"],
+  "match-index": ["an entry is on a majority", "a new matchIndex"],
+  "stale-read": ["each operation appears"],
+};
+
 /** Returns the rules that the recording shows to be broken. */
-export function brokenRules({ run, groups }) {
+function brokenRules({ run, groups }) {
   const facts = groups.filter(({ isRaft }) => isRaft).map(factsOf);
   return Object.keys(IS_BROKEN).filter((rule) => facts.some((group) => IS_BROKEN[rule](group, run)));
 }
@@ -90,6 +99,10 @@ export async function checkRules(tab, recording) {
   const ticked = rows.filter((row) => row.startsWith("✓"));
   assert.deepEqual(brokenRules(recording).filter((rule) => ticked.some((row) => row.includes(rule))), [], "a broken rule has a tick");
   assert.deepEqual(ticked.filter((row) => !Object.keys(IS_BROKEN).some((rule) => row.includes(rule))), [], "this test cannot check a tick");
+
+  // A search that can find nothing would confirm any tick.
+  const known = COUNTEREXAMPLES[recording.name] ?? [];
+  assert.deepEqual(known.filter((rule) => !brokenRules(recording).includes(rule)), [], "a known counterexample is overlooked");
 
   // The violations themselves are validated by `make truth` and `make false-positives`.
   const findings = [recording.story, ...recording.story.groups ?? []].flatMap((story) => story?.findings ?? []);

@@ -10,6 +10,7 @@
 // | status line   | the words for a change of state; "restarts"                                          | panels.mjs     |
 // | rules tab     | each tick; each reason for no tick; that every violation is listed                   | rules.mjs      |
 // | lanes         | each band's role and term; links down; no majority; heartbeats; idle periods         | this file      |
+// | lanes         | the marks of commits, applies and snapshots; a green row of rules                    | this file      |
 // | header        | the numbers of servers and calls                                                     | this file      |
 // | fields tab    | each value and its date; "last seen at"; that the report names it                    | this file      |
 // | locks tab     | who holds the lock that a task waits for                                             | this file      |
@@ -18,7 +19,7 @@
 //
 // The checks of the panels and the rules reject any sentence that they do not know.
 
-/* global app */
+/* global app, colours */
 
 import assert from "node:assert/strict";
 import { checkPanels } from "./panels.mjs";
@@ -33,6 +34,20 @@ async function checkBands(tab, { servers }) {
       for (const { up, memory } of [conditionAt(server, from), ...during]) assert.deepEqual([up, memory.term, memory.role], [true, term, role], `${server.name} from ${from}`);
       assert.ok(server.isDerived || !(isLocked(server, from) || isLocked(server, to - 1)), `${server.name} cannot be read from ${from} to ${to}`);
     }
+  });
+}
+
+async function checkMarks(tab, { run, servers }) {
+  const { marks, isGreen } = await tab.evaluate(() => {
+    const { lanes, recording } = app, c = { setLineDash() {} }, strokes = [];
+    lanes.draw_rules.call({ __proto__: lanes, c, text() {}, line: () => strokes.push(c.strokeStyle) }, { y: 0, h: 16 });
+    return { marks: recording.states.tracks.map(({ marks }) => marks.map(({ at, kind, index }) => `${at} ${kind} ${index}`)), isGreen: strokes[0] === colours.good };
+  });
+  assert.ok(!isGreen || !run.gaps.some((gap) => gap.includes("no rules were checked")), "the row of rules is green");
+  servers.forEach(({ events, history }, n) => {
+    const truths = new Set(events.flatMap(({ at, what }, i) => [
+      `${at} commit ${history[i + 1].memory.commit}`, `${at} applied ${what.applied?.index}`, `${at} snapshot ${(what.installed ?? what.snapshot)?.index}`]));
+    assert.deepEqual(marks[n].filter((mark) => !truths.has(mark)), []);
   });
 }
 
@@ -129,6 +144,7 @@ export function statements(path) {
     "the panels, the labels and the status line are true": checkPanels,
     "the rules tab is true": checkRules,
     "each band has its server's role and term": checkBands,
+    "the marks on the lanes, and the colour of the row of rules, are true": checkMarks,
     "the links that are shown as down are down": checkOutages,
     "heartbeats have no entries, and nothing else happens in an idle period": checkQuiet,
     "the header counts the servers and the calls": checkHeader,
