@@ -15,13 +15,15 @@ const ROOT: &str = "Cargo.toml";
 const DEPENDENCIES: [&str; 2] = ["dependencies", "dev-dependencies"];
 const SHARED: &str = "workspace.dependencies";
 const MEMBERS: &str = "workspace.members";
+const GRADED: &str = "package.metadata.graded-dependencies";
 const PROFILES: [&str; 2] = ["profile.dev.package", "profile.release.package"];
 
 impl Handout {
-    /// Restores the dependencies, members and package profiles of `handout` that the folder's manifests lack.
+    /// Restores the dependencies, their record, the members and the package profiles of `handout` that
+    /// the folder's manifests lack.
     pub(super) fn repair_manifests(&self, handout: &Files, changes: &mut Changes) -> Result<()> {
         let deleted = missing(handout, |path| self.folder.0.join(path).exists())?;
-        let lists = [&DEPENDENCIES[..], &[SHARED, MEMBERS], &PROFILES].concat();
+        let lists = [&DEPENDENCIES[..], &[SHARED, MEMBERS, GRADED], &PROFILES].concat();
         for (path, ours) in handout.iter().filter(|(path, _)| path.ends_with(ROOT)) {
             if let Found::File(theirs) = self.folder.find(path)?
                 && theirs != *ours

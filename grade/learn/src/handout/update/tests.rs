@@ -527,6 +527,18 @@ fn a_manifest_with_a_conflict_follows_a_package_that_has_moved() {
 }
 
 #[test]
+fn a_manifest_with_a_conflict_learns_what_grading_provides() {
+    let manifest = |graded: &str, entry: &str| {
+        format!("[package.metadata]\ngraded-dependencies = [{graded}]\n[dependencies]\n{entry}")
+    };
+    let trial = Trial::new([("a/Cargo.toml", &manifest("", ""))]);
+    trial.write("a/Cargo.toml", manifest("", "b = '1'\n"));
+    let said = trial.update([("a/Cargo.toml", &manifest("\"b\"", "b.workspace = true\n"))]);
+    assert!(said.contains("conflict  a/Cargo.toml"), "{said}");
+    assert_eq!(trial.read("a/Cargo.toml"), manifest("\"b\"", "b = '1'\n"));
+}
+
+#[test]
 fn a_module_in_a_folder_gets_no_second_file() {
     let trial = Trial::new([("a", "")]);
     trial.write("raft/src/extensions/mod.rs", "mine");

@@ -7,6 +7,7 @@ use labrecord::standing::failures_in_order;
 use labrecord::{RunRecord, words};
 use labscan::course::{Course, learn_command};
 use labscan::dependencies::{added, correct_advice};
+use labscan::simulated::SIMULATED;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 use walkdir::WalkDir;
@@ -28,7 +29,8 @@ pub(super) fn next_step(standings: &[Standing], course: &Course) -> String {
                 let first = if course.has_grader() { correct_advice(first) } else { first.into() };
                 // A real channel is another type than the lab's, and rustc cannot say why.
                 let added = added(&course.root, &Vec::from_iter(course.crates_used(lab)));
-                let escaping = added.iter().filter(|added| added.escapes);
+                let escaping =
+                    added.iter().filter(|it| it.escapes && SIMULATED.contains(&&*it.name));
                 let escaping: String = escaping.map(|added| excerpt(&added.to_string())).collect();
                 return format!(
                     "next: Lab {} does not compile; `cargo test {}` shows all errors\n{escaping}{}",
