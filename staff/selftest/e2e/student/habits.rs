@@ -81,9 +81,10 @@ fn real_locks_belong_in_testers_and_simulated_ones_in_solutions() {
 
     let real =
         labs.replace("raft/Cargo.toml", "parking_lot.workspace = true", "parking_lot = '0.12'");
-    let output = labs.fails(test);
+    let used = labs.append("raft/src/lib.rs", "pub use parking_lot::Mutex;");
+    let output = labs.ok(test);
     output.has("fix this first").has("`parking_lot.workspace = true`").lacks("costs no points");
-    drop(real);
+    drop((real, used));
 
     let _tester = labs.append("tests/Cargo.toml", "parking_lot.workspace = true");
     labs.fails(test).has("the tester `labtests`").has("`parking_lot = \"0.12\"`");
