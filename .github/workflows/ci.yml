@@ -24,16 +24,16 @@ jobs:
     env:
       CARGO_INCREMENTAL: "0"
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - name: The toolchain that the workspace declares
         run: |
           rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt
           rustup default 1.100
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - name: Tools that are built
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: ~/.cargo/raftlab-tools
           key: cargo-${{ matrix.stages }}-${{ hashFiles('.ci/run') }}
@@ -43,7 +43,7 @@ jobs:
         run: sudo apt-get install -y -qq --no-install-recommends wine wine64 wine64-preloader gcc-mingw-w64-x86-64-win32
       - if: contains(matrix.stages, 'wine')
         name: micromamba, which downloads Microsoft's runtime
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/run ${{ matrix.stages }}
@@ -52,7 +52,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - name: The toolchain that the workspace declares
         run: |
           rustup toolchain install 1.100 --profile minimal --component clippy
@@ -74,7 +74,7 @@ jobs:
     runs-on: windows-2025
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100 --profile minimal --component clippy --component rustfmt
       - run: rustup default 1.100
       - run: cargo test --locked

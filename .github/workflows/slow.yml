@@ -25,7 +25,7 @@ jobs:
           - services
         shard: [1, 2, 3, 4, 5, 6, 7, 8]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100 --profile minimal
       - run: SHARD=${{ matrix.shard }}/8 .ci/run ${{ matrix.stage }}
   whole:
@@ -60,11 +60,11 @@ jobs:
           - fixtures
           - gradescope
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt
       - if: matrix.stage == 'wine-traces'
         name: micromamba, which downloads Microsoft's runtime
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Run as root, which the full sandbox and the installation of tools need

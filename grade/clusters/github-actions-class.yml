@@ -17,9 +17,9 @@ jobs:
       GRADE_SHARD_INDEX: ${{ strategy.job-index }}
       GRADE_SHARD_COUNT: ${{ strategy.job-total }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { path: raftlab, persist-credentials: false }
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with: { path: submissions, ref: submissions, persist-credentials: false }
       - run: printenv SECRET > secret
         env:
@@ -29,16 +29,16 @@ jobs:
         run: >-
           cargo run --locked -p grade -- run ../submissions/* --secret-file ../secret --quiet
           --build ../build --out ../shard || test $? -eq 1
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with: { name: "shard-${{ matrix.part }}", path: shard }
   merge:
     needs: grade
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/download-artifact@v7
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: { path: shards, pattern: "shard-*" }
       - run: cargo run --locked -p grade -- merge shards/* --out graded
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with: { name: graded, path: graded }

@@ -22,10 +22,10 @@ jobs:
       GRADE_SHARD_COUNT: ${{ strategy.job-total }}
       RUNS: ${{ inputs.runs }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       # Exit status 1 means that tests failed. The last job counts these failures.
       - run: cargo run --locked -p grade -- sweep --runs "$RUNS" --out sweep.json || test $? -eq 1
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: sweep-${{ matrix.part }}
           path: sweep.json
@@ -33,8 +33,8 @@ jobs:
     needs: sweep
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/download-artifact@v7
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           path: parts
       - run: |
