@@ -1,8 +1,9 @@
 //! The interface to bincode, which no other file uses.
 //!
-//! The format is that of bincode's serde support, but only single numbers go through bincode. That support is slower, and
-//! silently misdecodes a struct with `skip_serializing_if`. It also recurses as deeply as the bytes demand, and loops through
-//! a `Vec<()>` of any length. `source` reads values within limits instead, and `sink` writes only what `source` can read.
+//! The format is that of bincode's serde support, but only single numbers go through bincode. Calling that support for
+//! whole values would take far less code, but it is slower, and it silently misdecodes a struct that has
+//! `skip_serializing_if`. So `sink` refuses to write what `source` cannot read. False lengths are not a reason, since
+//! bincode's `with_limit` refuses them too.
 
 use bincode::{
     Decode, Encode,
