@@ -4,8 +4,8 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::thread;
 
-use labrun::variables::is_set;
 use labsupervisor::arguments::{self, Arguments};
+use labsupervisor::variables::is_set;
 use labsupervisor::worker;
 
 use crate::course::read_labs;

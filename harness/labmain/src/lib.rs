@@ -47,10 +47,10 @@ use console::style;
 #[doc(hidden)]
 pub use inventory;
 pub use labattribute::test;
-use labrun::{Settings, variables};
+use labrun::Settings;
 use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::pinned::Pinned;
-use labsupervisor::terminal;
+use labsupervisor::{terminal, variables};
 
 use self::exit::{Conclusion, FAILED, Result};
 #[doc(hidden)]

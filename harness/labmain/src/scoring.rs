@@ -6,7 +6,6 @@ use std::path::Path;
 use std::process::Command;
 
 use labrecord::{About, words, wrap};
-use labrun::variables::{VARIABLES, is_set};
 use labscan::course::Course;
 use labscan::manifest::Lab;
 use labscan::rubric::Rubric;
@@ -15,6 +14,7 @@ use labscan::{Warning, test_names};
 use labsupervisor::describe;
 use labsupervisor::outcome::{NO_SCORE, Outcome, Status};
 use labsupervisor::terminal::fit;
+use labsupervisor::variables::{VARIABLES, is_set};
 
 use crate::course::read_course;
 use crate::exit::{Result, io_error};

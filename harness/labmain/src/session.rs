@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 use std::{env, io, thread};
 
 use labrecord::{Seed, Verdict};
-use labrun::{Settings, variables};
+use labrun::Settings;
 use labscan::test_names;
 use labsupervisor::arguments::{Arguments, Format, NO_SUPERVISOR};
 use labsupervisor::event::Session;
 use labsupervisor::loops::Loops;
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::pinned::Pinned;
-use labsupervisor::{process, terminal, worker};
+use labsupervisor::{process, terminal, variables, worker};
 
 use crate::attempt::Supervisor;
 use crate::course::read_labs;

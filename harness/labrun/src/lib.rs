@@ -30,7 +30,6 @@
 //!
 //! | directory | purpose |
 //! | --- | --- |
-//! | `settings` | parses the `LAB_` variables |
 //! | `run` | runs seeds, enforces budgets, and repeats a scenario until its coverage conditions are met |
 //! | `explain` | attributes a failure to the solution or the tester, then shrinks and records the run |
 //! | `replay` | reads and writes replay files |
@@ -69,7 +68,7 @@ pub use replay::Replay;
 pub use run::tally::{FailedSeed, Tally};
 #[doc(hidden)]
 pub use run::{leaks::is_process_clean, name::name_of_test, seeds::answer_supervisor};
-pub use settings::{LogSettings, Seeds, Settings, Timelines};
 #[doc(hidden)]
-pub use settings::{runs_alone, variables};
+pub use settings::runs_alone;
+pub use settings::{LogSettings, Seeds, Settings, Timelines};
 pub use test::{Estimate, Test};

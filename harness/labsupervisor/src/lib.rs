@@ -17,7 +17,7 @@
 //!   `cargo test`, the test chooses its own seeds and sends [events](event), which are combined into an [`outcome`].
 //! - [`remembered`] keeps the seeds that have failed, so that later commands run them too.
 //! - [`report`] formats a failure for the [`terminal`], and [`reported`] notes which one that was.
-//! - [`arguments`] parses a test binary's command line.
+//! - [`arguments`] parses a test binary's command line, and [`variables`] lists the `LAB_` variables.
 //! - Out of scope: selecting and ordering tests (`labmain`, `grade`), and executing their runs (`labrun`).
 
 #![expect(missing_docs, clippy::missing_errors_doc, reason = "only the harness and `grade` use it")]
@@ -42,4 +42,5 @@ pub mod reported;
 mod system;
 pub mod terminal;
 mod text;
+pub mod variables;
 pub mod worker;

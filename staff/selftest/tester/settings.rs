@@ -68,7 +68,7 @@ fn a_wrong_value_is_named() {
 #[test]
 fn the_manual_has_every_variable() {
     let manual = include_str!("../../../docs/variables.md");
-    for variable in labrun::variables::VARIABLES {
+    for variable in labsupervisor::variables::VARIABLES {
         assert!(manual.contains(&format!("`{}=", variable.name)), "{}", variable.name);
     }
 }

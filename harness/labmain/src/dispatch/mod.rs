@@ -9,10 +9,10 @@ mod workspace;
 
 use std::env;
 
-use labrun::variables::is_set;
 use labscan::sources::Sources;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
+use labsupervisor::variables::is_set;
 
 use self::cargo::Program;
 pub(crate) use self::cargo::{PASSED_ON, hand_over_failure, stop_with_the_first_program};

@@ -9,11 +9,11 @@ use console::style;
 use labrecord::shell::MAKE;
 use labrecord::standing::{failures_in_order, position};
 use labrecord::{Rendered, RunRecord, wrap};
-use labrun::variables::is_set;
 use labsupervisor::arguments::{Arguments, Format};
 use labsupervisor::event::Failed;
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::terminal::{self, err, fit};
+use labsupervisor::variables::is_set;
 use labsupervisor::{report, reported};
 
 use crate::attempt::Supervisor;

@@ -15,11 +15,11 @@ use labrecord::RunRecord;
 use labsupervisor::arguments::{self, NO_SUPERVISOR};
 use labsupervisor::event::{Event, Job, Session};
 use labsupervisor::process::{Limits, Worker};
+use labsupervisor::variables::Values;
 use labsupervisor::{terminal, worker};
 
 use crate::output::artefacts;
 use crate::run::name;
-use crate::settings::variables::Values;
 
 /// The time limit for the test's setup and teardown in the child. A limit is needed because the child may block on a
 /// resource held by this process.

@@ -2,10 +2,10 @@
 
 use labrecord::RunRecord;
 use labrt::sim::Engine;
+use labsupervisor::variables::Values;
 
 use crate::run::repeat::Allowance;
 use crate::settings::Settings;
-use crate::settings::variables::Values;
 
 /// Makes `rerun` shrink as this run was shrunk, so that it describes the same events. Adds the `dig deeper` command if a
 /// longer search could improve the report.

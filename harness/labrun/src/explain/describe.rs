@@ -11,6 +11,7 @@ use labrecord::{
 use labrt::sim::{Engine, StallPoints};
 use labrt::{blame, place};
 use labsupervisor::event::{Event, Failed, Pending};
+use labsupervisor::variables::Values;
 use labsupervisor::worker;
 use labworld::Failure;
 
@@ -20,7 +21,6 @@ use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
 use crate::run::{Run, RunOptions, TestCase};
-use crate::settings::variables::Values;
 use crate::settings::{Settings, Timelines};
 
 /// The maximum length of a report's `observed` text, in characters. A panic message can quote an entire log, and

@@ -23,6 +23,7 @@ use labrecord::shell::{self, MAKE};
 use labrecord::words::SCENARIO;
 use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
 use labrt::sim::{self, Engine};
+use labsupervisor::variables::Values;
 use labsupervisor::worker;
 use labworld::report::Attachment;
 use labworld::view::{self, ViewUse};
@@ -34,7 +35,6 @@ use crate::method::Method;
 use crate::output::artefacts;
 use crate::run::repeat::Allowance;
 use crate::run::{Run, RunOptions, TestCase};
-use crate::settings::variables::Values;
 use crate::settings::{Settings, Timelines};
 
 /// The longest run that is recorded in full, in steps. For longer runs only the end is recorded, which bounds the

@@ -6,11 +6,11 @@ use labrecord::model::micros;
 use labrecord::{RunRecord, Seed};
 use labrt::sim::Fork;
 use labrt::time::Duration;
+use labsupervisor::variables::is_set;
 use labsupervisor::worker;
 
 use crate::run::repeat::{Allowance, in_parallel, workers};
 use crate::run::{Run, RunOptions, TestCase};
-use crate::settings::variables::is_set;
 use crate::settings::{Settings, Timelines};
 
 /// The number of forks in one sample. A sample forks the run at one point in time, to estimate the failure rate from

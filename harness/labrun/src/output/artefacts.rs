@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use labrecord::Seed;
 use labrt::place::with_slashes;
 use labsupervisor::remembered::{self, Remembered, stem};
+use labsupervisor::variables::Values;
 use labworld::report::Attachment;
 
-use crate::settings::variables::Values;
 use crate::settings::{Seeds, Settings, Timelines};
 
 /// Writes a run's attachments. Returns a map from each kind of attachment to its path.

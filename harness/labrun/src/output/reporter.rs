@@ -11,12 +11,12 @@ use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::event::{Event, Failed};
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::worker::{self, Link};
-use labsupervisor::{clock, report, terminal};
+use labsupervisor::{clock, report, terminal, variables};
 use parking_lot::Mutex;
 
 use crate::explain::fields::Sampling;
 use crate::run::name;
-use crate::settings::{Settings, variables};
+use crate::settings::Settings;
 
 const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, because the stuck task may \
     block them. Use `labmain::main` to run each test in a separate process.\n";

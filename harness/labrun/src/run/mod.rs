@@ -27,7 +27,7 @@ use labrt::debugger::{self, Observer};
 use labrt::guard::{self, Reserved};
 use labrt::sim::{self, Backend, Config, FailureKind, Fork, Outcome, StallPoints};
 use labrt::time::Duration;
-use labsupervisor::worker;
+use labsupervisor::{variables, worker};
 use labworld::choices::{Choices, Happened, Step, Subset};
 use labworld::forced::Forced;
 use labworld::recording::Recording;
@@ -41,7 +41,7 @@ use self::repeat::{GRACE, GRACE_STEPS};
 use crate::explain::{failures, unwritten};
 use crate::method::Method;
 use crate::output::log;
-use crate::settings::{Settings, variables};
+use crate::settings::Settings;
 use crate::test::Test;
 
 type Scenario = Arc<dyn Fn(&World, Seed) + Send + Sync>;

@@ -4,13 +4,13 @@ use std::env;
 use std::sync::LazyLock;
 
 use labrecord::{RunRecord, Shrunk, shell};
+use labsupervisor::variables::Values;
 use labsupervisor::worker;
 
 use crate::explain::failures;
 use crate::kit::Refusal;
 use crate::output::artefacts;
 use crate::run::{TestCase, name};
-use crate::settings::variables::Values;
 
 /// Returns the `LAB_REPLAY` assignment for a file, quoted for the shell.
 pub(crate) fn replay_variable(file: &str) -> String {

@@ -11,6 +11,7 @@ use labrecord::{About, Answer, Passes, Record, RunRecord, Seed, Stop, labelled_l
 use labrt::budget::heap;
 use labrt::sim::Engine;
 use labsupervisor::event::{Event, Running};
+use labsupervisor::variables::{Values, is_set};
 use labsupervisor::{clock, handover, worker};
 use labworld::report::Verdict;
 use labworld::{World, view};
@@ -28,7 +29,6 @@ use crate::run::name::{function_of, name_of_test};
 use crate::run::repeat::Allowance;
 use crate::run::rerun::replay_variable;
 use crate::run::{Run, RunOptions, TestCase, leaks};
-use crate::settings::variables::{Values, is_set};
 use crate::settings::{Seeds, Settings, check_runs};
 use crate::test::Test;
 

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use labrecord::{Cause, Seed, Verdict};
 use labrt::sim::Engine;
+use labsupervisor::variables::Values;
 use labworld::{Failure, World};
 
 use crate::method::Method;
 use crate::run::name::name_of_test;
 use crate::run::{RunOptions, TestCase};
-use crate::settings::variables::Values;
 use crate::test::Test;
 
 /// The default number of seeds when a failure is expected. It is higher than the ten that `Test::run` uses, because

@@ -58,7 +58,7 @@ impl RealTest {
         if settings.supervised {
             return graded::run(self).unwrap_or_else(|error| panic!("{error}"));
         }
-        let runs = if labrun::variables::is_set("LAB_RUNS") { usize::MAX } else { 3 };
+        let runs = if labsupervisor::variables::is_set("LAB_RUNS") { usize::MAX } else { 3 };
         print(&format!(
             "{test}: building raftd (a first build takes minutes), then 15 s per seed\n"
         ));

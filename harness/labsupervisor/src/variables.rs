@@ -6,7 +6,8 @@ use std::env;
 use std::str::FromStr;
 
 use labrecord::Stop;
-use labsupervisor::arguments;
+
+use crate::arguments;
 
 /// The definition of one `LAB_` environment variable.
 #[derive(Debug, Clone, Copy)]
@@ -14,14 +15,14 @@ pub struct Variable {
     /// The variable's name, including the `LAB_` prefix.
     pub name: &'static str,
     /// The values that the variable accepts.
-    pub(crate) takes: Takes,
+    takes: Takes,
     /// `true` if the variable can affect a run or its verdict, so the `rerun` command must include it.
-    pub(crate) is_repeated: bool,
+    is_repeated: bool,
 }
 
 /// The values that a variable accepts.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Takes {
+enum Takes {
     /// A keyword from the given list.
     Word(&'static [&'static str]),
     /// Free-form text. The string describes what is expected, for error messages.
@@ -89,11 +90,11 @@ impl Variable {
 
 /// The values of the variables that are set, by name.
 #[derive(Clone)]
-pub(crate) struct Values(BTreeMap<String, String>);
+pub struct Values(BTreeMap<String, String>);
 
 impl Values {
     /// Collects the `LAB_` variables. An empty value counts as unset.
-    pub(crate) fn new(variables: impl IntoIterator<Item = (String, String)>) -> Values {
+    pub fn new(variables: impl IntoIterator<Item = (String, String)>) -> Values {
         let is_set =
             |(name, value): &(String, String)| name.starts_with("LAB_") && !value.is_empty();
         Values(variables.into_iter().filter(is_set).collect())
@@ -101,7 +102,7 @@ impl Values {
 
     /// Reads the variables from the environment, and from command-line arguments such as `LAB_SEED=1`. The arguments
     /// take precedence. To libtest, such an argument is just a test filter that matches nothing.
-    pub(crate) fn from_env() -> Values {
+    pub fn from_env() -> Values {
         let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
         let ours = env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"LAB_"));
         let mut all: BTreeMap<String, String> =
@@ -112,7 +113,7 @@ impl Values {
 
     /// Returns an error for the first invalid variable. A variable is invalid if its name is unknown, or if it takes a
     /// keyword and its value is not one of the allowed keywords.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), String> {
         for (name, value) in &self.0 {
             let variable = Variable::named(name).ok_or_else(|| unknown(name, value))?;
             if matches!(variable.takes, Takes::Word(words) if !words.contains(&value.as_str())) {
@@ -122,22 +123,28 @@ impl Values {
         Ok(())
     }
 
-    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+    /// Returns the value of a variable, if it is set.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the name is not in the table.
+    pub fn get(&self, name: &str) -> Option<&str> {
         assert!(Variable::named(name).is_some(), "{name} is not in the table");
         self.0.get(name).map(String::as_str)
     }
 
-    pub(crate) fn into_pairs(self) -> impl Iterator<Item = (String, String)> {
+    pub fn into_pairs(self) -> impl Iterator<Item = (String, String)> {
         self.0.into_iter()
     }
 
-    pub(crate) fn with(mut self, name: &str, value: &str) -> Values {
+    #[must_use]
+    pub fn with(mut self, name: &str, value: &str) -> Values {
         self.0.insert(name.to_owned(), value.to_owned());
         self
     }
 
     /// Parses the value of a variable, if it is set.
-    pub(crate) fn parse<T: FromStr>(&self, name: &str) -> Result<Option<T>, String> {
+    pub fn parse<T: FromStr>(&self, name: &str) -> Result<Option<T>, String> {
         let (Some(variable), Some(value)) = (Variable::named(name), self.get(name)) else {
             return Ok(None);
         };
@@ -145,7 +152,7 @@ impl Values {
     }
 
     /// Returns the variables that a report's `rerun` command must set, as `NAME=value` pairs, each followed by a space.
-    pub(crate) fn to_repeat(&self) -> String {
+    pub fn to_repeat(&self) -> String {
         let repeated = VARIABLES.iter().filter(|variable| variable.is_repeated);
         repeated
             .filter_map(|Variable { name, .. }| Some(format!("{name}={} ", self.get(name)?)))
@@ -158,7 +165,7 @@ pub fn is_set(name: &str) -> bool {
     Values::from_env().get(name).is_some()
 }
 
-pub(crate) fn not_understood(name: &str, value: &str, why: &str) -> String {
+pub fn not_understood(name: &str, value: &str, why: &str) -> String {
     format!("invalid {name} `{value}`: {why}")
 }
 

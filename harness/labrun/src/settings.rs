@@ -1,6 +1,4 @@
-//! Parses the runner's settings from environment [variables].
-
-pub mod variables;
+//! Parses the runner's settings from environment [variables](labsupervisor::variables).
 
 use std::num::{NonZeroU32, NonZeroU64, ParseIntError};
 use std::path::PathBuf;
@@ -10,9 +8,9 @@ use lablog::Topics;
 use labrecord::Seed;
 use labrt::sim::{Backend, Engine, Schedule};
 use labrt::time::Duration;
+use labsupervisor::variables::{Values, not_understood};
 use labworld::view::ViewUse;
 
-use self::variables::{Values, not_understood};
 use crate::method::Guide;
 
 /// The runner's configuration, parsed from the `LAB_` environment variables.
