@@ -1,6 +1,5 @@
 //! Runs the tests that count towards a score, for `points` and `submit`.
 
-use std::env;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -13,6 +12,7 @@ use labscan::rubric::{self, Rubric};
 use labscan::scorecard::{self, Mark};
 use labsupervisor::outcome::is_disturbed;
 use labsupervisor::remembered::{self, Remembered};
+use labsupervisor::variables::Values;
 use labworkspace::files::{Files, lenient, text};
 use labworkspace::labs::{Lab, Labs, test_names};
 
@@ -223,9 +223,8 @@ pub(crate) fn notes(tests: &[&Test], course: &Course) -> String {
 
 /// Returns a line that names the `LAB_` variables which are set. The tests run without them, as they do in grading.
 fn ignored_variables() -> Option<String> {
-    let set = env::vars_os().filter(|(_, value)| !value.is_empty());
-    let mut names: Vec<String> = set.map(|(name, _)| name.display().to_string()).collect();
-    names.retain(|name| name.starts_with("LAB_") && name != remembered::VARIABLE);
-    let note = format!("This command ignores {}.", words::list(&names));
-    (!names.is_empty()).then(|| wrap(&note, 2) + "\n")
+    let Values(mut set) = Values::from_env();
+    set.remove(remembered::VARIABLE);
+    let note = format!("This command ignores {}.", words::list(set.keys()));
+    (!set.is_empty()).then(|| wrap(&note, 2) + "\n")
 }

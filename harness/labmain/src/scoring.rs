@@ -14,15 +14,11 @@ use labscan::{Warning, test_names};
 use labsupervisor::describe;
 use labsupervisor::outcome::{NO_SCORE, Outcome, Status};
 use labsupervisor::terminal::fit;
-use labsupervisor::variables::{VARIABLES, is_set};
+use labsupervisor::variables::{Property, VARIABLES, Values};
 
 use crate::course::read_course;
 use crate::exit::{Result, io_error};
 use crate::functions::{self, TestFn};
-
-/// The variables that make runs slower. If any is set, a run's duration does not predict how long grading will take.
-const SLOW_MODES: [&str; 7] =
-    ["LAB_BACKEND", "LAB_CHECK", "LAB_CLOCK", "LAB_LOG", "LAB_LOG_FILE", "LAB_SPEC", "LAB_TRACE"];
 
 pub(crate) struct Scoring {
     pub(crate) course: Course,
@@ -109,7 +105,7 @@ impl Scoring {
     pub(crate) fn lines(&self, outcomes: &[Outcome], is_alone: bool) -> String {
         let mut marks: Vec<Mark> =
             outcomes.iter().filter_map(|outcome| self.mark(outcome)).collect();
-        if SLOW_MODES.into_iter().any(is_set) || !self.course.has_grader() {
+        if Values::from_env().any(Property::Slow) || !self.course.has_grader() {
             for mark in &mut marks {
                 mark.seconds = 0.0;
             }

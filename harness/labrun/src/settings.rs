@@ -8,7 +8,7 @@ use lablog::Topics;
 use labrecord::Seed;
 use labrt::sim::{Backend, Engine, Schedule};
 use labrt::time::Duration;
-use labsupervisor::variables::{Values, not_understood};
+use labsupervisor::variables::{Property, Values, not_understood};
 use labworld::view::ViewUse;
 
 use crate::method::Guide;
@@ -185,11 +185,7 @@ impl Settings {
         let file = path("LAB_LOG_FILE");
         let topics = values.parse("LAB_LOG")?.or_else(|| file.is_some().then(Topics::all));
 
-        // Shrinking and the search for a failure's trigger (`LAB_WHEN`) are slow. They are off by default if any
-        // variable in `busy` is set, because the user is then sweeping many seeds or examining a single run.
-        let busy =
-            ["LAB_RUNS", "LAB_RECORDS", "LAB_LOG", "LAB_LOG_FILE", "LAB_CHECK", "LAB_REPLAY"];
-        let by_default = busy.iter().all(|name| values.get(name).is_none());
+        let by_default = !values.any(Property::NoSearches);
         let limit = |name| -> Result<Option<Duration>, String> {
             let Limit(limit) =
                 values.parse(name)?.unwrap_or(Limit(by_default.then_some(Settings::ANALYSIS)));

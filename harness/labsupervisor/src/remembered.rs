@@ -6,14 +6,13 @@
 //! has the time of the last failure, and is empty until the seed passes. I/O errors are ignored, because they must not
 //! cost a test its verdict.
 
-use std::env;
 use std::fs::{self, FileTimes};
 use std::path::{Path, PathBuf};
 
 use labrecord::{RunRecord, Seed, Verdict, wrap};
 
-use crate::arguments;
 use crate::outcome::is_disturbed;
+use crate::variables::Values;
 
 /// The variable that turns remembering off, if it is set to `no`.
 pub const VARIABLE: &str = "LAB_REMEMBER";
@@ -31,28 +30,13 @@ pub const MAX_PASSING: usize = 2;
 /// The subfolder that holds the seeds.
 const LIST: &str = "remembered";
 
-/// The settings that change a run or its verdict. A pass under one combination of them says nothing about a failure
-/// under another, so each combination has its own seeds.
-const MODES: [&str; 9] = [
-    "LAB_BACKEND=threads",
-    "LAB_CHECK=determinism",
-    REAL_CLOCK,
-    "LAB_SCHEDULE=pct",
-    "LAB_SCHEDULE=pos",
-    "LAB_SPEC=yes",
-    "LAB_VIEW=no",
-    "LAB_VIEW=no-log",
-    "LAB_VIEW=strict",
-];
-
-/// A seed does not reproduce a run on the wall clock, so such runs are never remembered.
-const REAL_CLOCK: &str = "LAB_CLOCK=real";
-
 /// The remembered seeds of a workspace.
 #[derive(Debug, Clone)]
 pub struct Remembered {
     folder: PathBuf,
-    modes: Vec<&'static str>,
+    /// A pass under one combination of [modes](Values::modes) says nothing about a failure under another, so each
+    /// combination has its own seeds.
+    modes: Vec<String>,
     is_on: bool,
     /// `true` if passing runs write timelines, which must then outlast the pass.
     keeps_pages: bool,
@@ -63,27 +47,20 @@ impl Remembered {
     ///
     /// If [`VARIABLE`] turns remembering off for this process, the list is empty and never changes.
     pub fn new(folder: &Path, variables: impl IntoIterator<Item = (String, String)>) -> Remembered {
-        let variables: Vec<String> =
-            variables.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
-        let has = |setting: &str| variables.iter().any(|variable| variable == setting);
-        let argument = arguments::variables().into_iter().rfind(|(name, _)| name == VARIABLE);
-        let switch = argument.map(|(_, value)| value).or_else(|| env::var(VARIABLE).ok());
+        let values = Values::new(variables);
+        // A seed does not reproduce a run on the wall clock, so such runs are never remembered.
+        let is_repeatable = values.get("LAB_CLOCK") != Some("real");
         Remembered {
             folder: folder.to_owned(),
-            modes: MODES.into_iter().filter(|mode| has(mode)).collect(),
-            is_on: switch.as_deref() != Some("no") && !has(REAL_CLOCK),
-            keeps_pages: has("LAB_TRACE=always"),
+            modes: values.modes(),
+            is_on: is_repeatable && Values::from_env().get(VARIABLE) != Some("no"),
+            keeps_pages: values.get("LAB_TRACE") == Some("always"),
         }
     }
 
     /// Returns `false` if remembering is turned off.
     pub fn is_on(&self) -> bool {
         self.is_on
-    }
-
-    /// Returns those of the variables that change a run or its verdict, as `NAME=value`.
-    pub fn modes(&self) -> &[&'static str] {
-        &self.modes
     }
 
     /// Returns a test's remembered seeds, starting with the one that failed last.
@@ -148,7 +125,7 @@ impl Remembered {
 
     fn file(&self, test: &str, seed: Seed) -> PathBuf {
         let name = format!("{}-{seed}", stem(test));
-        self.folder.join(LIST).join([&[&*name], &self.modes[..]].concat().join("."))
+        self.folder.join(LIST).join([&[name], &self.modes[..]].concat().join("."))
     }
 }
 

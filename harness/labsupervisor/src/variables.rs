@@ -1,5 +1,5 @@
-//! The table of `LAB_` environment variables. The table defines the valid names and the error messages. It also says
-//! which variables appear in a report's `rerun` command.
+//! The table of `LAB_` environment variables: their names, their values, and how each affects the runner and the
+//! commands.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -7,6 +7,7 @@ use std::str::FromStr;
 
 use labrecord::Stop;
 
+use self::Property::{AnySeed, ChoosesRuns, Explores, Mode, NeedsRun, NoSearches, Repeated, Slow};
 use crate::arguments;
 
 /// The definition of one `LAB_` environment variable.
@@ -16,8 +17,28 @@ pub struct Variable {
     pub name: &'static str,
     /// The values that the variable accepts.
     takes: Takes,
-    /// `true` if the variable can affect a run or its verdict, so the `rerun` command must include it.
-    is_repeated: bool,
+    properties: &'static [Property],
+}
+
+/// Something that is true of some variables.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Property {
+    /// It changes a run or its verdict, unless it has this value, its default.
+    Mode(&'static str),
+    /// A report's `rerun` command includes it.
+    Repeated,
+    /// It means the same on any seed, so sweeps and `watch` obey it. The others select runs, or write output for each.
+    AnySeed,
+    /// It makes runs slower, so their duration does not predict that of grading.
+    Slow,
+    /// The user is sweeping many seeds or examining one run, so shrinking and the trigger search are off by default.
+    NoSearches,
+    /// It replaces the default runs.
+    ChoosesRuns,
+    /// It configures a hunt or a systematic exploration.
+    Explores,
+    /// It works only in a test that calls `run`.
+    NeedsRun,
 }
 
 /// The values that a variable accepts.
@@ -29,48 +50,62 @@ enum Takes {
     Text(&'static str),
 }
 
-const fn word(name: &'static str, words: &'static [&'static str]) -> Variable {
-    Variable { name, takes: Takes::Word(words), is_repeated: false }
+const fn word(
+    name: &'static str,
+    words: &'static [&'static str],
+    properties: &'static [Property],
+) -> Variable {
+    Variable { name, takes: Takes::Word(words), properties }
 }
 
-const fn text(name: &'static str, description: &'static str) -> Variable {
-    Variable { name, takes: Takes::Text(description), is_repeated: false }
-}
-
-const fn repeated(variable: Variable) -> Variable {
-    Variable { is_repeated: true, ..variable }
+const fn text(
+    name: &'static str,
+    description: &'static str,
+    properties: &'static [Property],
+) -> Variable {
+    Variable { name, takes: Takes::Text(description), properties }
 }
 
 /// All supported variables. Setting any other variable whose name begins with `LAB_` is an error.
 pub const VARIABLES: &[Variable] = &[
     // The `rerun` command includes the backend. Both backends take the same steps, but they differ in stack size and
     // in whether tasks share thread-local variables.
-    repeated(word("LAB_BACKEND", &["coroutines", "threads"])),
-    word("LAB_CHECK", &["determinism"]),
-    repeated(word("LAB_CLOCK", &["real", "virtual"])),
-    text("LAB_CORPUS", "a folder"),
-    text("LAB_DEVIATIONS", "the maximum number of forced choices"),
-    word("LAB_GUIDE", &["both", "coverage", "lineage", "none"]),
-    text("LAB_HUNT", "a number of seconds"),
-    word("LAB_ISOLATE", &["yes", "no"]),
-    text("LAB_LOG", "topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`"),
-    text("LAB_LOG_FILE", "a file"),
-    text("LAB_RECORDS", "a file"),
-    word("LAB_REMEMBER", &["yes", "no"]),
-    text("LAB_REPLAY", "a file"),
-    text("LAB_RUNS", "a number of seeds, 1 or more"),
-    repeated(word("LAB_SCHEDULE", &["random", "pct", "pos"])),
-    text("LAB_SEARCH", "a number of runs, 1 or more"),
-    text("LAB_SEED", "a seed in hexadecimal (0x5eed) or decimal (24301)"),
-    text("LAB_SHRINK", "`yes`, `no`, or a number of seconds"),
-    word("LAB_SPEC", &["yes", "no"]),
-    text("LAB_STOP", Stop::FORM),
-    word("LAB_SUPERVISOR", &["stdin", "session"]),
-    word("LAB_TESTS", &["mit"]),
-    word("LAB_TRACE", &["failures", "always", "never"]),
-    repeated(word("LAB_VIEW", &["yes", "no-log", "no", "strict"])),
-    text("LAB_WHEN", "`yes`, `no`, or a number of seconds"),
+    word("LAB_BACKEND", &["coroutines", "threads"], &[Mode("coroutines"), Repeated, AnySeed, Slow]),
+    word("LAB_CHECK", &["determinism"], &[Mode(""), AnySeed, Slow, NoSearches]),
+    word("LAB_CLOCK", &["real", "virtual"], &[Mode("virtual"), Repeated, Slow, ChoosesRuns]),
+    text("LAB_CORPUS", "a folder", &[Explores]),
+    text("LAB_DEVIATIONS", "the maximum number of forced choices", &[Explores]),
+    word("LAB_GUIDE", &["both", "coverage", "lineage", "none"], &[Explores]),
+    text("LAB_HUNT", "a number of seconds", &[Explores]),
+    word("LAB_ISOLATE", &["yes", "no"], &[]),
+    text(
+        "LAB_LOG",
+        "topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`",
+        &[Slow, NoSearches],
+    ),
+    text("LAB_LOG_FILE", "a file", &[Slow, NoSearches]),
+    text("LAB_RECORDS", "a file", &[NoSearches]),
+    word("LAB_REMEMBER", &["yes", "no"], &[AnySeed]),
+    text("LAB_REPLAY", "a file", &[NoSearches, ChoosesRuns, NeedsRun]),
+    text("LAB_RUNS", "a number of seeds, 1 or more", &[NoSearches, ChoosesRuns]),
+    word("LAB_SCHEDULE", &["random", "pct", "pos"], &[Mode("random"), Repeated, AnySeed]),
+    text("LAB_SEARCH", "a number of runs, 1 or more", &[Explores]),
+    text("LAB_SEED", "a seed in hexadecimal (0x5eed) or decimal (24301)", &[ChoosesRuns]),
+    text("LAB_SHRINK", "`yes`, `no`, or a number of seconds", &[]),
+    word("LAB_SPEC", &["yes", "no"], &[Mode("no"), Slow]),
+    text("LAB_STOP", Stop::FORM, &[NeedsRun]),
+    word("LAB_SUPERVISOR", &["stdin", "session"], &[]),
+    word("LAB_TESTS", &["mit"], &[AnySeed]),
+    word("LAB_TRACE", &["failures", "always", "never"], &[Slow]),
+    word("LAB_VIEW", &["yes", "no-log", "no", "strict"], &[Mode("yes"), Repeated, AnySeed]),
+    text("LAB_WHEN", "`yes`, `no`, or a number of seconds", &[]),
 ];
+
+/// Returns the names of the variables that have a property.
+pub fn names(property: Property) -> impl Iterator<Item = &'static str> {
+    let found = VARIABLES.iter().filter(move |variable| variable.properties.contains(&property));
+    found.map(|variable| variable.name)
+}
 
 impl Variable {
     fn named(name: &str) -> Option<Variable> {
@@ -90,7 +125,7 @@ impl Variable {
 
 /// The values of the variables that are set, by name.
 #[derive(Clone)]
-pub struct Values(BTreeMap<String, String>);
+pub struct Values(pub BTreeMap<String, String>);
 
 impl Values {
     /// Collects the `LAB_` variables. An empty value counts as unset.
@@ -133,8 +168,19 @@ impl Values {
         self.0.get(name).map(String::as_str)
     }
 
-    pub fn into_pairs(self) -> impl Iterator<Item = (String, String)> {
-        self.0.into_iter()
+    /// Returns `true` if any variable with this property is set.
+    pub fn any(&self, property: Property) -> bool {
+        names(property).any(|name| self.0.contains_key(name))
+    }
+
+    /// Returns the settings that change a run or its verdict, as `NAME=value`.
+    pub fn modes(&self) -> Vec<String> {
+        let mode = |Variable { name, properties, .. }: &Variable| {
+            let value = self.get(name)?;
+            let is_mode = properties.iter().any(|it| matches!(it, Mode(usual) if *usual != value));
+            is_mode.then(|| format!("{name}={value}"))
+        };
+        VARIABLES.iter().filter_map(mode).collect()
     }
 
     #[must_use]
@@ -153,10 +199,7 @@ impl Values {
 
     /// Returns the variables that a report's `rerun` command must set, as `NAME=value` pairs, each followed by a space.
     pub fn to_repeat(&self) -> String {
-        let repeated = VARIABLES.iter().filter(|variable| variable.is_repeated);
-        repeated
-            .filter_map(|Variable { name, .. }| Some(format!("{name}={} ", self.get(name)?)))
-            .collect()
+        names(Repeated).filter_map(|name| Some(format!("{name}={} ", self.get(name)?))).collect()
     }
 }
 
@@ -179,4 +222,22 @@ fn unknown(name: &str, value: &str) -> String {
         _ => format!("unknown variable; unset it, or use one of {}", known.join(", ")),
     };
     not_understood(name, value, &advice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_default_value_is_not_a_mode() {
+        let modes = |pairs: &[(&str, &str)]| {
+            Values::new(pairs.iter().map(|&(name, value)| (name.into(), value.into()))).modes()
+        };
+        let usual = [("LAB_BACKEND", "coroutines"), ("LAB_SPEC", "no"), ("LAB_VIEW", "yes")];
+        assert!(modes(&usual).is_empty());
+        assert!(modes(&[("LAB_CLOCK", "virtual"), ("LAB_SCHEDULE", "random")]).is_empty());
+        // Remembered seeds have the modes in their file names, in this order.
+        let other = [("LAB_VIEW", "no"), ("LAB_RUNS", "3"), ("LAB_CHECK", "determinism")];
+        assert_eq!(modes(&other), ["LAB_CHECK=determinism", "LAB_VIEW=no"]);
+    }
 }

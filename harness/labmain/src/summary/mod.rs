@@ -13,7 +13,7 @@ use labsupervisor::arguments::{Arguments, Format};
 use labsupervisor::event::Failed;
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::terminal::{self, err, fit};
-use labsupervisor::variables::is_set;
+use labsupervisor::variables::{Property, Values};
 use labsupervisor::{report, reported};
 
 use crate::attempt::Supervisor;
@@ -90,7 +90,7 @@ pub(crate) fn print(
 
 /// Returns a hint on how to try new seeds. Students who know the Go labs would otherwise run `cargo test` in a loop.
 fn sweep_advice(parts: &[&str]) -> String {
-    let chose_runs = ["LAB_RUNS", "LAB_SEED", "LAB_REPLAY", "LAB_CLOCK"].into_iter().any(is_set);
+    let chose_runs = Values::from_env().any(Property::ChoosesRuns);
     let Some(first) = parts.first().filter(|_| !chose_runs) else { return String::new() };
     let variable = if cfg!(windows) { "" } else { "PART=" };
     let is_one_part = parts.iter().all(|part| part == first);

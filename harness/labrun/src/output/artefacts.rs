@@ -46,7 +46,7 @@ pub(crate) fn remove_pages(test: &str, settings: &Settings) {
 
 /// Returns the remembered seeds of this test binary, for the variables that are set.
 pub fn remembered() -> Remembered {
-    Remembered::new(&folder(), Values::from_env().into_pairs())
+    Remembered::new(&folder(), Values::from_env().0)
 }
 
 fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {

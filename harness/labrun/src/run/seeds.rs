@@ -11,7 +11,7 @@ use labrecord::{About, Answer, Passes, Record, RunRecord, Seed, Stop, labelled_l
 use labrt::budget::heap;
 use labrt::sim::Engine;
 use labsupervisor::event::{Event, Running};
-use labsupervisor::variables::{Values, is_set};
+use labsupervisor::variables::{Property, Values};
 use labsupervisor::{clock, handover, worker};
 use labworld::report::Verdict;
 use labworld::{World, view};
@@ -178,7 +178,7 @@ impl TestCase {
             Seeds::Derived(runs) if runs < default => Some(format!("on {runs} of {default} seeds")),
             Seeds::Derived(_) => None,
         };
-        let modes = artefacts::remembered().modes().join(" ");
+        let modes = Values::from_env().modes().join(" ");
         let modes = (!modes.is_empty()).then(|| format!("with {modes}"));
         seeds.into_iter().chain(modes).reduce(|seeds, modes| format!("{seeds}, {modes}"))
     }
@@ -320,9 +320,9 @@ impl TestCase {
     /// Returns `true` if this exploration or hunt should make only a few runs, and print no statistics. That is the case
     /// if it is an ungraded test of a lab, and merely part of a plain `cargo test`.
     pub(crate) fn explores_briefly(&self, settings: &Settings) -> bool {
-        let options = ["LAB_SEARCH", "LAB_DEVIATIONS", "LAB_HUNT", "LAB_CORPUS", "LAB_GUIDE"];
-        let is_requested =
-            settings.supervised || is_selected_explicitly() || options.into_iter().any(is_set);
+        let is_requested = settings.supervised
+            || is_selected_explicitly()
+            || Values::from_env().any(Property::Explores);
         self.test.is_lab() && self.test.points == 0 && !is_requested
     }
 

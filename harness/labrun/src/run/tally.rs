@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use labrecord::{Cause, Seed, Verdict};
 use labrt::sim::Engine;
-use labsupervisor::variables::Values;
+use labsupervisor::variables::{self, Property, Values};
 use labworld::{Failure, World};
 
 use crate::method::Method;
@@ -97,7 +97,7 @@ impl Test {
             "a graded test, an exploration or a hunt needs `run`"
         );
         let values = Values::from_env();
-        for name in ["LAB_REPLAY", "LAB_STOP"] {
+        for name in variables::names(Property::NeedsRun) {
             assert!(values.get(name).is_none(), "{name} needs a test that calls `run`");
         }
         let case = TestCase {

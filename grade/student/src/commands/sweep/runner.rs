@@ -48,7 +48,6 @@ impl Runner {
                 binaries.insert(about.test.clone(), binary.clone());
                 suite.push(about);
             }
-            check_values(&binary, variables)?;
         }
         test_names::sort(&mut suite);
         Ok(Runner { suite, binaries, variables: variables.clone() })
@@ -103,12 +102,4 @@ impl Runner {
             Remembered::new(&target.join("lab"), self.variables.clone()).remember(record);
         }
     }
-}
-
-/// Fails if the tests reject the value of a variable. Otherwise every run would fail, and the reason would be lost.
-fn check_values(binary: &TestBinary, variables: &BTreeMap<String, String>) -> Result<()> {
-    let output = binary.command().envs(variables).arg("--list").output()?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{}", error.trim_start_matches("error: ").trim_end());
-    Ok(())
 }

@@ -1,29 +1,20 @@
 //! Decides which `LAB_` variables apply to a command that chooses its own seeds.
 
 use std::collections::BTreeMap;
-use std::env;
 
-use anyhow::{Result, ensure};
+use anyhow::{Error, Result, bail};
+use labsupervisor::variables::{self, Property, Values};
 
-/// The variables that mean the same on any seed. The others select runs, or write output for each run.
-const OBEYED: [&str; 6] =
-    ["LAB_BACKEND", "LAB_CHECK", "LAB_REMEMBER", "LAB_SCHEDULE", "LAB_TESTS", "LAB_VIEW"];
-
-/// Returns the `LAB_` variables that are set, or an error that names one which cannot be obeyed. As in `cargo test`,
-/// an empty value counts as unset.
+/// Returns the `LAB_` variables that are set, or an error that names one which is invalid or cannot be obeyed.
 pub(crate) fn from_env() -> Result<BTreeMap<String, String>> {
-    let mut variables = BTreeMap::new();
-    for (name, value) in env::vars_os() {
-        let (name, value) = (name.display().to_string(), value.display().to_string());
-        if !name.starts_with("LAB_") || value.is_empty() {
-            continue;
-        }
-        ensure!(
-            OBEYED.contains(&&*name),
+    let values = Values::from_env();
+    let obeyed = Vec::from_iter(variables::names(Property::AnySeed));
+    if let Some(name) = values.0.keys().find(|name| !obeyed.contains(&name.as_str())) {
+        bail!(
             "this command does not support {name}: unset it, or use `cargo test`\nsupported: {}",
-            OBEYED.join(", ")
+            obeyed.join(", ")
         );
-        variables.insert(name, value);
     }
-    Ok(variables)
+    values.check().map_err(Error::msg)?;
+    Ok(values.0)
 }
