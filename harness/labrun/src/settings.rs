@@ -205,7 +205,7 @@ impl Settings {
             hunt: positive("LAB_HUNT")?.map(Duration::from_secs),
             corpus: path("LAB_CORPUS"),
             guide: match values.get("LAB_GUIDE") {
-                Some("lineage" | "none") => Guide::None,
+                Some("none") => Guide::None,
                 _ => Guide::Coverage,
             },
             schedule: match values.get("LAB_SCHEDULE") {

@@ -75,7 +75,7 @@ pub const VARIABLES: &[Variable] = &[
     word("LAB_CLOCK", &["real", "virtual"], &[Mode("virtual"), Repeated, Slow, ChoosesRuns]),
     text("LAB_CORPUS", "a folder", &[Explores]),
     text("LAB_DEVIATIONS", "the maximum number of forced choices", &[Explores]),
-    word("LAB_GUIDE", &["both", "coverage", "lineage", "none"], &[Explores]),
+    word("LAB_GUIDE", &["coverage", "none"], &[Explores]),
     text("LAB_HUNT", "a number of seconds", &[Explores]),
     word("LAB_ISOLATE", &["yes", "no"], &[]),
     text(
