@@ -151,24 +151,6 @@ impl Run {
     }
 }
 
-/// Builds a [`Risk`] from the findings of a failure analysis. The findings explain each sharp rise in the probability
-/// of failure. The crate that defines `Finding` implements this trait.
-pub trait FromFindings<Finding> {
-    /// See [`Risk::of`].
-    fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
-}
-
-impl Risk {
-    /// Finds the intervals in which the run's probability of failure rose sharply. `samples` are estimates of that
-    /// probability over time. Returns `None` if there are no samples.
-    pub fn of<Finding>(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>
-    where
-        Risk: FromFindings<Finding>,
-    {
-        Risk::from_findings(run, findings, samples)
-    }
-}
-
 /// A group of servers, in a run that has several groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {

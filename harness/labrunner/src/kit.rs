@@ -10,7 +10,6 @@ use labrun::kit::{Analysis, Conformance, Protocol, Refusal};
 use labtester::Failure;
 use raftapi::ServerId;
 use timeline::fields::Fields;
-use timeline::risk::Risk;
 use timeline::why::Postmortem;
 use timeline::{Diagnosis, Explanation, explain_groups};
 
@@ -140,7 +139,7 @@ impl Analysis for Analysed {
 
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
         let Analysed { mut recording, postmortem, explanation, is_checkable, .. } = *self;
-        recording.risk = Risk::of(&recording, &postmortem.findings, samples);
+        recording.risk = timeline::risk::of(&recording, &postmortem.findings, samples);
         record.lost = recording.risk.as_ref().map(ToString::to_string);
         if is_checkable && explanation.violation.is_none() && recording.groups.is_empty() {
             record.spec = refusal_about_failure(&recording).map(|refusal| refusal.to_string());

@@ -5,23 +5,22 @@
 
 pub use labpage::risk::{Jump, Risk, Sample, sample};
 
-use crate::model::{FromFindings, Run};
+use crate::model::Run;
 use crate::rules::Finding;
 
-impl FromFindings<Finding> for Risk {
-    fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk> {
-        let mut risk = labpage::risk::of(run, samples)?;
-        for jump in &mut risk.jumps {
-            let within = jump.from..jump.to + 1;
-            if let Some(finding) = findings.iter().find(|finding| within.contains(&finding.at)) {
-                jump.what.clone_from(&finding.text);
-            }
+/// Finds the jumps in `samples`, and labels them with the `findings`.
+pub fn of(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk> {
+    let mut risk = labpage::risk::of(run, samples)?;
+    for jump in &mut risk.jumps {
+        let within = jump.from..jump.to + 1;
+        if let Some(finding) = findings.iter().find(|finding| within.contains(&finding.at)) {
+            jump.what.clone_from(&finding.text);
         }
-        Some(risk)
     }
+    Some(risk)
 }
 
 #[test]
 fn a_risk_can_be_computed_without_findings() {
-    assert_eq!(Risk::of(&Run::default(), &[], Vec::new()), None);
+    assert_eq!(of(&Run::default(), &[], Vec::new()), None);
 }
