@@ -71,8 +71,8 @@ pub(crate) fn course(root: &Path, labs: &Labs) -> Result<Course> {
 
 /// Like [`course`], but reads the rubric from the handout's original files, so that a student's edits have no effect.
 pub(crate) fn pristine_course(root: &Path, labs: &Labs, pristine: &Files) -> Result<Course> {
-    let text = pristine.get(rubric::FILE).map(|text| String::from_utf8_lossy(text));
-    let rubric = parse(&text.unwrap_or_default()).context(rubric::FILE)?;
+    let bytes = pristine.get(rubric::FILE).map_or(&[][..], Vec::as_slice);
+    let rubric = text::decode(bytes).and_then(|text| parse(&text)).context(rubric::FILE)?;
     Ok(Course { root: root.to_owned(), labs: labs.all().to_vec(), rubric })
 }
 

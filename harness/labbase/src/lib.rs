@@ -7,7 +7,9 @@ mod text;
 
 use serde::{Deserialize, Serialize};
 
-pub use text::{MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within};
+pub use text::{
+    MAX_FILE_MIB, decode, ensure_memory, excerpt, read_text, read_text_within, read_within,
+};
 
 /// The description of a test, sent before it runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

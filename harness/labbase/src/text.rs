@@ -1,4 +1,4 @@
-//! Reads text files that users may have edited, in whichever encoding their editor or shell used.
+//! Reads text files that users may have edited, and decodes them without guessing.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -17,11 +17,9 @@ const EXCERPT: usize = 160;
 
 /// Reads a text file, removing any byte order mark and normalizing line endings to `\n`.
 ///
-/// The file may be UTF-8 or UTF-16 (which `>` writes in Windows PowerShell). Anything else is decoded as Latin-1.
-///
 /// # Errors
 ///
-/// Returns an error if the file cannot be read, is invalid UTF-16, exceeds [`MAX_FILE_MIB`], or does not fit in memory.
+/// Returns an error if the file cannot be read or [decoded](decode), exceeds [`MAX_FILE_MIB`], or does not fit in memory.
 pub fn read_text(path: &Path) -> io::Result<String> {
     read_text_within(path, MAX_FILE_MIB)
 }
@@ -32,6 +30,24 @@ pub fn read_text(path: &Path) -> io::Result<String> {
 ///
 /// Fails in the same cases as [`read_text`].
 pub fn read_text_within(path: &Path, mib: usize) -> io::Result<String> {
+    let bytes = read_within(path, mib)?;
+    // Converting the encoding or the line endings copies the text, and may make it larger.
+    ensure_memory(bytes.len().saturating_mul(4))?;
+    let mut text = decode(bytes)?;
+    if text.contains('\r') {
+        text = text.replace("\r\n", "\n");
+        text = text.replace('\r', "\n");
+    }
+    ensure_memory(text.lines().count().saturating_mul(MEMORY_PER_LINE))?;
+    Ok(text)
+}
+
+/// Reads a file without decoding it.
+///
+/// # Errors
+///
+/// Returns an error if the file cannot be read, or is larger than `mib` MiB.
+pub fn read_within(path: &Path, mib: usize) -> io::Result<Vec<u8>> {
     let most = (mib as u64).saturating_mul(1 << 20);
     let file = File::open(path)?;
     let size = file.metadata()?.len();
@@ -41,20 +57,11 @@ pub fn read_text_within(path: &Path, mib: usize) -> io::Result<String> {
         file.take(most.saturating_add(1)).read_to_end(&mut bytes)?;
     }
     if size.max(bytes.len() as u64) > most {
-        let message = format!("the file is larger than the limit of {mib} MiB");
+        let message = format!("the file is larger than {mib} MiB");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
     bytes.shrink_to_fit();
-    // Converting the encoding or the line endings copies the text, and may make it larger.
-    ensure_memory(bytes.len().saturating_mul(4))?;
-    let mut text = decode(bytes)?;
-    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
-    if text.contains('\r') {
-        text = text.replace("\r\n", "\n");
-        text = text.replace('\r', "\n");
-    }
-    ensure_memory(text.lines().count().saturating_mul(MEMORY_PER_LINE))?;
-    Ok(text)
+    Ok(bytes)
 }
 
 /// Checks that this process can allocate another `bytes` bytes. This lets the caller report an error, whereas a failed
@@ -90,21 +97,23 @@ pub fn excerpt(text: &str) -> String {
     shown.replace(|c: char| c.is_control() && c != '\t', "?")
 }
 
-fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    // Recognize UTF-16 by its byte order mark or, failing that, by a zero in the first two bytes. The files that we
-    // read start with an ASCII character, and UTF-16 encodes such a character with one zero byte.
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,
-        _ => {
-            let latin_1 = |bytes: &[u8]| bytes.iter().copied().map(char::from).collect();
-            return Ok(String::from_utf8(bytes).unwrap_or_else(|error| latin_1(error.as_bytes())));
-        }
+/// Decodes UTF-8, or UTF-16 with a byte order mark, which `>` writes in Windows PowerShell. Removes the mark.
+///
+/// # Errors
+///
+/// Returns an error for any other encoding, since a guess could change a name or a value.
+pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] => String::from_utf16le(&bytes).ok(),
+        [0xfe, 0xff, ..] => String::from_utf16be(&bytes).ok(),
+        // UTF-16 without a mark would pass for UTF-8.
+        [0, ..] | [_, 0, ..] => None,
+        _ => String::from_utf8(bytes).ok(),
     };
-    let (pairs, rest) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-    text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the file is not valid UTF-16"))
+    let message = "the file is not UTF-8; save it as UTF-8";
+    let mut text = text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, message))?;
+    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
+    Ok(text)
 }
 
 #[cfg(test)]
@@ -112,21 +121,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn usual_encodings_give_the_same_text() {
-        for text in ["seed é", "\u{feff}seed é"] {
-            assert_eq!(decode(text.into()).unwrap(), text);
-            for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(decode(text.encode_utf16().flat_map(bytes).collect()).unwrap(), text);
-            }
+    fn only_utf_8_needs_no_byte_order_mark() {
+        let marked = "\u{feff}seed é";
+        for text in ["seed é", marked] {
+            assert_eq!(decode(text.into()).unwrap(), "seed é");
         }
-        assert_eq!(decode(b"seed \xe9".to_vec()).unwrap(), "seed é");
+        for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+            let utf16 = |text: &str| decode(text.encode_utf16().flat_map(bytes).collect());
+            assert_eq!(utf16(marked).unwrap(), "seed é");
+            assert!(utf16("seed").is_err());
+        }
+        assert!(decode(b"seed \xe9".to_vec()).is_err(), "Latin-1");
         assert!(decode(b"\xff\xfes\0e".to_vec()).is_err(), "half a character");
     }
 
     #[test]
     fn a_file_without_an_end_is_refused() {
         let error = read_text_within(Path::new("/dev/zero"), 1).unwrap_err();
-        assert_eq!(error.to_string(), "the file is larger than the limit of 1 MiB");
+        assert_eq!(error.to_string(), "the file is larger than 1 MiB");
     }
 
     #[test]

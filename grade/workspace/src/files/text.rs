@@ -1,11 +1,9 @@
 //! Reads and normalizes user-supplied text.
 
 use std::fmt::Display;
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
-use anyhow::{Context as _, Error, Result, ensure};
+use anyhow::{Context as _, Error, Result, anyhow, ensure};
 
 /// The maximum size of a text file, in bytes. A gradebook with 5,000 students and 200 assignments is about a third of
 /// this size.
@@ -21,17 +19,7 @@ pub fn read(file: &Path) -> Result<String> {
 
 /// Decodes a settings file, which is UTF-8 or has a byte order mark. The result is [`tidied`].
 pub fn decode(bytes: &[u8]) -> Result<String> {
-    // Students' commands read settings too, and should not have to build `encoding_rs`.
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16(&units).ok()
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => as_utf8(bytes).map(str::to_owned),
-    };
-    Ok(tidied(&text.context("the file is not UTF-8; save it as UTF-8")?))
+    Ok(tidied(&labbase::decode(bytes.to_vec())?))
 }
 
 /// Returns the text if it is UTF-8. UTF-16 without a byte order mark can pass for UTF-8, but then has zeros.
@@ -42,15 +30,8 @@ pub fn as_utf8(bytes: &[u8]) -> Option<&str> {
 /// Reads a text file without decoding it.
 pub fn bytes(file: &Path) -> Result<Vec<u8>> {
     let name = file.display();
-    let mut bytes = Vec::new();
-    // Limit the read itself, because the size of a pipe is not known in advance.
-    let read =
-        File::open(file).and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
-    ensure!(
-        read.with_context(|| name.to_string())? <= MAX_BYTES,
-        "{name} is larger than {} MiB",
-        MAX_BYTES >> 20
-    );
+    let bytes =
+        labbase::read_within(file, MAX_BYTES >> 20).map_err(|error| anyhow!("{name}: {error}"))?;
     let is_office = bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0");
     ensure!(!is_office, "{name} is a workbook or office document; save it as CSV or plain text");
     Ok(bytes)

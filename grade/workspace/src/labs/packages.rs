@@ -24,10 +24,8 @@ pub struct Package {
 /// Parses a TOML file of a workspace for editing.
 pub fn document(files: &Files, path: &str) -> Result<DocumentMut> {
     let contents = files.get(path).with_context(|| format!("{path} not found"))?;
-    String::from_utf8_lossy(contents)
-        .parse()
-        .map_err(crate::files::text::brief)
-        .with_context(|| path.to_owned())
+    let text = labbase::decode(contents.clone()).with_context(|| path.to_owned())?;
+    text.parse().map_err(crate::files::text::brief).with_context(|| path.to_owned())
 }
 
 impl Packages {
