@@ -37,7 +37,7 @@ use crate::hash_keys;
 use crate::hook::Panic;
 use crate::local::Locals;
 use crate::mode::{Mode, set_mode};
-use crate::place::file_line;
+use crate::place::{Owner, file_line, owner};
 use crate::rand::{BRANCH, mix};
 use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
@@ -439,11 +439,7 @@ impl Kernel {
     #[cold]
     #[inline(never)]
     pub(crate) fn fail_polling(&mut self, location: &'static Location<'static>) {
-        let (calls, place) = (self.max_calls, file_line(location));
-        self.fail(
-            FailureKind::Livelock,
-            format!("made {calls} labrt calls without waiting for anything, the last at {place}"),
-        );
+        self.fail(FailureKind::Livelock, polling_message(self.max_calls, &file_line(location)));
     }
 
     /// Counts an operation that the running task is about to perform at `location`. Returns the reason to interrupt the
@@ -596,4 +592,23 @@ pub(crate) fn panic_message(payload: &(dyn Any + Send)) -> String {
             Some(format!("the system cannot start another thread: {error}"))
         })
         .unwrap_or_else(|| "a panic without a message".to_owned())
+}
+
+fn polling_message(calls: u32, place: &str) -> String {
+    // A line of the simulator itself tells a user nothing.
+    let is_ours = owner(place) == Owner::Simulator;
+    let last = if is_ours { "" } else { &format!(", the last at {place}") };
+    format!("made {calls} labrt calls without waiting for anything{last}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::polling_message;
+
+    #[test]
+    fn a_busy_task_is_not_traced_to_the_simulator() {
+        for (place, is_named) in [("raft/src/raft.rs:7", true), ("labrt/src/thread.rs:7", false)] {
+            assert_eq!(polling_message(9, place).contains(place), is_named);
+        }
+    }
 }

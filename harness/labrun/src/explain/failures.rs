@@ -1,7 +1,7 @@
 //! Builds reports for failures that do not come from the tester's checks, such as panics, deadlocks and timeouts.
 
 use labrt::blame::{Panic, Stall, is_in_workspace};
-use labrt::place::{Owner, is_in_crates, owner, without_build_folder};
+use labrt::place::{is_in_crates, without_build_folder};
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
 use labworld::names::is_client;
@@ -73,17 +73,12 @@ fn without_waiting(end: &sim::Failure, test: &Test) -> Failure {
     if !test.is_lab() && end.task.is_some() {
         hint += ". If the loop does end, raise the limit: `scenario(..).max_calls_without_wait(n)`";
     }
-    let message = match end.message.split_once(", the last at ") {
-        // A line of the simulator itself tells a user nothing.
-        Some((count, place)) if owner(place) == Owner::Simulator => count,
-        _ => &end.message,
-    };
     // Outside the labs, users' tests pass the title to `expect_failure`.
     let title =
         if test.is_lab() { "a task runs without waiting" } else { "a loop polls without waiting" };
     Failure::new(Verdict::Stuck, title)
         .expected("a task soon sleeps, or blocks on a condition variable or channel")
-        .observed(format!("{}, {} {message}", at(end.at), of(end.task.as_ref())))
+        .observed(format!("{}, {} {}", at(end.at), of(end.task.as_ref()), end.message))
         .hint(hint)
 }
 
@@ -271,21 +266,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_busy_task_is_not_traced_to_the_simulator() {
-        for (place, is_named) in [("raft/src/raft.rs:7", true), ("labrt/src/thread.rs:7", false)] {
-            let end = sim::Failure {
-                kind: FailureKind::Livelock,
-                at: Duration::ZERO,
-                task: None,
-                message: format!("made 9 labrt calls, the last at {place}"),
-                place: None,
-                payload: None,
-                tasks: Vec::new(),
-            };
-            let failure = without_waiting(&end, &Test::new("", ""));
-            assert_eq!(failure.observed.contains(place), is_named);
-            assert_eq!(failure.title, "a loop polls without waiting", "`expect_failure` needs it");
-        }
+    fn a_busy_task_has_the_title_that_users_expect() {
+        let end = sim::Failure {
+            kind: FailureKind::Livelock,
+            at: Duration::ZERO,
+            task: None,
+            message: "made 9 labrt calls".to_owned(),
+            place: None,
+            payload: None,
+            tasks: Vec::new(),
+        };
+        let failure = without_waiting(&end, &Test::new("", ""));
+        assert!(failure.observed.ends_with(&end.message));
+        assert_eq!(failure.title, "a loop polls without waiting", "`expect_failure` needs it");
     }
 
     #[test]
