@@ -328,13 +328,35 @@ impl Replay {
     /// Formats the file, appending each note to the line with the matching event name.
     fn noted(&self, notes: impl IntoIterator<Item = (String, String)>) -> String {
         let notes: BTreeMap<String, String> = notes.into_iter().collect();
-        let mut text = String::new();
-        for line in self.to_string().lines() {
-            let name = line.split_once(char::is_whitespace).map_or("", |(_, name)| name.trim());
-            let _ = match notes.get(name) {
-                Some(note) => writeln!(text, "{line:<34} # {note}"),
-                None => writeln!(text, "{line}"),
-            };
+        let Replay { test, seed, fails, kept, stall_points, is_strict } = self;
+        let mut faults = kept.faults.clone();
+        let has_all_scenario_faults =
+            faults.as_mut().is_none_or(|faults| faults.remove(&Step::ALL_SCENARIO_FAULTS));
+        let needs_version_3 = self.lists(Verb::ShortWait) || self.lists(Verb::TornSize);
+        let version = match stall_points {
+            _ if *is_strict => 7,
+            Some(StallPoints::BothSides) => 6,
+            Some(StallPoints::Everywhere) => 5,
+            Some(StallPoints::Preemptions) => 4,
+            None if has_all_scenario_faults => 1,
+            None if needs_version_3 => 3,
+            None => 2,
+        };
+        let mut text =
+            format!("version {version}\ntest    {test}\nseed    {seed}\nfails   {fails}\n");
+        let choices = kept.forced.iter().map(|(&point, &choice)| ForcedChoice { point, choice });
+        for (key, names) in [
+            ("fault", names(faults.as_ref())),
+            ("command", names(kept.commands.as_ref())),
+            ("message", names(kept.messages.as_ref())),
+            ("choice", choices.map(|choice| choice.to_string()).collect()),
+        ] {
+            for name in names {
+                let _ = match notes.get(&name) {
+                    Some(note) => writeln!(text, "{key:<7} {name:<26} # {note}"),
+                    None => writeln!(text, "{key:<7} {name}"),
+                };
+            }
         }
         text
     }
@@ -358,39 +380,14 @@ fn choice_notes(points: &[Point]) -> Vec<(String, String)> {
 /// Writes the file without comments.
 impl Display for Replay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Replay { test, seed, fails, kept, stall_points, is_strict } = self;
-        let mut faults = kept.faults.clone();
-        let has_all_scenario_faults =
-            faults.as_mut().is_none_or(|faults| faults.remove(&Step::ALL_SCENARIO_FAULTS));
-        let needs_version_3 = self.lists(Verb::ShortWait) || self.lists(Verb::TornSize);
-        let version = match stall_points {
-            _ if *is_strict => 7,
-            Some(StallPoints::BothSides) => 6,
-            Some(StallPoints::Everywhere) => 5,
-            Some(StallPoints::Preemptions) => 4,
-            None if has_all_scenario_faults => 1,
-            None if needs_version_3 => 3,
-            None => 2,
-        };
-        write!(f, "version {version}\ntest    {test}\nseed    {seed}\nfails   {fails}\n")?;
-        list(f, "fault", faults.as_ref())?;
-        list(f, "command", kept.commands.as_ref())?;
-        list(f, "message", kept.messages.as_ref())?;
-        kept.forced.iter().try_for_each(|(&point, &choice)| {
-            writeln!(f, "choice  {}", ForcedChoice { point, choice })
-        })
+        f.write_str(&self.noted([]))
     }
 }
 
-fn list<T: Display>(
-    f: &mut fmt::Formatter<'_>,
-    key: &str,
-    selection: Option<&BTreeSet<T>>,
-) -> fmt::Result {
-    match selection {
-        None => writeln!(f, "{key:<7} all"),
-        Some(these) => these.iter().try_for_each(|one| writeln!(f, "{key:<7} {one}")),
-    }
+/// Returns the names of the selected events, or `all`.
+fn names<T: Display>(selection: Option<&BTreeSet<T>>) -> Vec<String> {
+    selection
+        .map_or_else(|| vec!["all".to_owned()], |these| these.iter().map(T::to_string).collect())
 }
 
 #[cfg(test)]
