@@ -65,7 +65,7 @@ pub use order::{Answer, Order};
 pub use passes::Passes;
 pub use quorum::Quorum;
 #[doc(hidden)]
-pub use record::{GRADED_ELSEWHERE, ViewViolation};
+pub use record::{GRADED_ELSEWHERE, ViewViolation, split_note};
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, effort_line};
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 #[doc(hidden)]

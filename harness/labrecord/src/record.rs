@@ -23,6 +23,14 @@ pub const NOT_CHECKED: &str = "not checked: ";
 /// The warning prefix for a violated requirement: a rule that costs points only in the tests dedicated to that rule.
 pub const GRADED_ELSEWHERE: &str = "a flaw that costs points only in other tests: ";
 
+/// Splits a warning into its prefix, which is one of the above, and its title. Returns `None` if it has no such prefix.
+///
+/// Records and sweeps store these warnings only as text: the prefix, the title, and then `. ` and any details.
+pub fn split_note(warning: &str) -> Option<(&'static str, &str)> {
+    let split = |kind| Some((kind, warning.strip_prefix(kind)?.split(". ").next()?));
+    [SHOWN_BY_VIEW, NOT_CHECKED, GRADED_ELSEWHERE].into_iter().find_map(split)
+}
+
 /// A rule violation in a run that passed. It was visible only through the optional `Raft::view` method.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ViewViolation {
@@ -35,9 +43,10 @@ pub struct ViewViolation {
 impl ViewViolation {
     /// Returns the first violation that `Raft::view` revealed, if the record's warnings list any.
     pub fn of(Record { test, seed, warnings, .. }: &Record) -> Option<ViewViolation> {
-        let text = warnings.iter().find_map(|warning| warning.strip_prefix(SHOWN_BY_VIEW))?;
+        let mut notes = warnings.iter().filter_map(|warning| split_note(warning));
+        let (_, title) = notes.find(|(kind, _)| *kind == SHOWN_BY_VIEW)?;
         Some(ViewViolation {
-            title: text.split(". ").next()?.to_owned(),
+            title: title.to_owned(),
             rerun: format!("LAB_VIEW=strict LAB_SEED={seed} cargo test {test} -- --exact"),
         })
     }
@@ -154,9 +163,7 @@ impl Record {
 
     /// Returns the warnings that are worth showing even if the run has passed.
     pub fn notes(&self) -> impl Iterator<Item = &str> {
-        let kinds = [SHOWN_BY_VIEW, NOT_CHECKED, GRADED_ELSEWHERE];
-        let is_note = move |text: &&str| kinds.iter().any(|kind| text.starts_with(kind));
-        self.warnings.iter().map(String::as_str).filter(is_note)
+        self.warnings.iter().map(String::as_str).filter(|text| split_note(text).is_some())
     }
 
     /// Appends the record to a file as one line of JSON.

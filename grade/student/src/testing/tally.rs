@@ -8,7 +8,7 @@ use std::fmt::{self, Write as _};
 
 use anyhow::{Result, ensure};
 use labrecord::{About, Record, Report, RunRecord, SHOWN_BY_VIEW, Seed, Verdict};
-use labrecord::{command_line, effort_line, shell, wrap};
+use labrecord::{command_line, effort_line, shell, split_note, wrap};
 use serde::{Deserialize, Serialize};
 
 use super::binomial::{self, upper_bound};
@@ -81,7 +81,7 @@ pub struct Warned {
 
 /// A warning that `cargo test` would print for a run that passes, summed over the tests of a sweep.
 pub(crate) struct Warning<'a> {
-    /// What the warning means for the student: a prefix such as [`SHOWN_BY_VIEW`], without its colon.
+    /// What the warning means for the student: a prefix such as [`SHOWN_BY_VIEW`].
     pub(crate) kind: &'a str,
     pub(crate) title: &'a str,
     pub(crate) runs: u64,
@@ -91,7 +91,7 @@ pub(crate) struct Warning<'a> {
 
 impl fmt::Display for Warning<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}", wrap(&format!("WARNING: {}: {}", self.kind, self.title), 2))?;
+        writeln!(f, "{}", wrap(&format!("WARNING: {}{}", self.kind, self.title), 2))?;
         writeln!(f, "{}", command_line("rerun", &self.rerun))
     }
 }
@@ -131,9 +131,9 @@ impl Plan {
 
     /// Returns the command that reproduces the run in which `test` gave a warning. A violation that only `view` shows
     /// gets a full report only if it fails the run.
-    fn rerun(&self, test: &str, seed: Seed, warning: &str) -> String {
+    fn rerun(&self, test: &str, seed: Seed, kind: &str) -> String {
         let mut variables = self.variables.clone();
-        if warning.starts_with(SHOWN_BY_VIEW) {
+        if kind == SHOWN_BY_VIEW {
             variables.insert("LAB_VIEW".to_owned(), "strict".to_owned());
         }
         let variables: Vec<String> =
@@ -210,8 +210,8 @@ impl Sweep {
         let mut distinct = BTreeMap::new();
         for (test, tally) in self.by_part() {
             for (text, Warned { runs, seed }) in &tally.warnings {
-                let (kind, title) = text.split_once(": ").unwrap_or(("", text));
-                let rerun = || self.plan.rerun(test, *seed, text);
+                let (kind, title) = split_note(text).unwrap_or(("", text));
+                let rerun = || self.plan.rerun(test, *seed, kind);
                 let new = || Warning { kind, title, runs: 0, rerun: rerun() };
                 distinct.entry(text).or_insert_with(new).runs += runs;
             }
@@ -313,10 +313,9 @@ impl Tally {
             (signature, Group { failures: 1, seed: record.seed, verdict: record.verdict, report })
         });
         let notes = record.notes().filter(|_| record.verdict == Verdict::Pass);
-        let warnings = notes.map(|note| {
-            let first_sentence = note.split_once(". ").map_or(note, |(first, _)| first);
-            (first_sentence.to_owned(), Warned { runs: 1, seed: record.seed })
-        });
+        let warnings = notes
+            .filter_map(split_note)
+            .map(|(kind, title)| ([kind, title].concat(), Warned { runs: 1, seed: record.seed }));
         self.merge(Tally {
             about: self.about.clone(),
             runs: 1,

@@ -70,7 +70,7 @@ fn warnings(sweep: &Sweep, has_room_for_commands: bool) -> Vec<String> {
     let mut text = Vec::new();
     let warnings = sweep.warnings();
     for same_kind in warnings.chunk_by(|a, b| a.kind == b.kind) {
-        text.push(format!("WARNING: {}:", same_kind[0].kind));
+        text.push(format!("WARNING: {}", same_kind[0].kind.trim_end()));
         for warning in same_kind {
             text.push(one_line(&format!(
                 "  {:<10} {}",
