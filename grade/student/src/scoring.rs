@@ -97,15 +97,7 @@ pub(crate) fn list(
     for about in suite {
         let points = points.get(&about.test).copied().unwrap_or_default();
         if points > 0.0 || test_names::is_graded(&about.test) {
-            let mark = Mark {
-                fails_remembered_seed: false,
-                about,
-                points,
-                has_passed: false,
-                forfeit: None,
-                seconds: 0.0,
-                violation: None,
-            };
+            let mark = Mark { about, points, ..Mark::default() };
             tests.push(Test { mark, runs: Vec::new(), remembered_seeds: 0 });
         }
     }

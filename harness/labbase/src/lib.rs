@@ -12,7 +12,7 @@ pub use text::{
 };
 
 /// The description of a test, sent before it runs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct About {
     /// Path of the test, such as `raft_3A::re_election`.
     pub test: String,

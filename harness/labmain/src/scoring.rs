@@ -69,13 +69,8 @@ impl Scoring {
 
     fn mark(&self, outcome: &Outcome) -> Option<Mark> {
         let record = outcome.about.as_ref()?;
-        let about = About {
-            test: record.test.clone(),
-            lab: String::new(),
-            part: record.part.clone(),
-            title: String::new(),
-            points: record.points,
-        };
+        let (test, part) = (record.test.clone(), record.part.clone());
+        let about = About { test, part, points: record.points, ..About::default() };
         let points = match &self.points {
             Some(points) => points.get(&about.test).copied().unwrap_or_default(),
             None => about.points.into(),

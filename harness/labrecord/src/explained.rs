@@ -153,6 +153,7 @@ impl fmt::Display for Report {
 }
 
 /// The final section of a report. All fields except `report` and `progress` are already formatted.
+#[derive(Default)]
 struct Conclusion {
     preface: Vec<String>,
     report: Report,
@@ -165,15 +166,7 @@ struct Conclusion {
 
 impl Conclusion {
     fn new(report: Report) -> Conclusion {
-        Conclusion {
-            preface: Vec::new(),
-            report,
-            earlier: None,
-            progress: Vec::new(),
-            routine_steps: Vec::new(),
-            advice: None,
-            replay: None,
-        }
+        Conclusion { report, ..Conclusion::default() }
     }
 
     fn of(record: &RunRecord, report: &Report, replay: Option<&str>) -> Conclusion {

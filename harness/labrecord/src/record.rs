@@ -57,7 +57,7 @@ impl ViewViolation {
 /// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields. Grading
 /// runs and sweep logs store a bare `Record`. A function that takes `&Record` accepts either type, because `RunRecord`
 /// dereferences to it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// Path of the test, such as `raft_3A::re_election`.
     pub test: String,
@@ -131,34 +131,7 @@ impl Record {
     #[must_use]
     pub fn new(about: &About, seed: Seed) -> Record {
         let About { test, part, title, points, .. } = about.clone();
-        Record {
-            test,
-            part,
-            title,
-            points,
-            seed,
-            verdict: Verdict::Pass,
-            signature: None,
-            report: None,
-            virtual_seconds: 0.0,
-            wall_seconds: 0.0,
-            servers: 0,
-            rpcs: 0,
-            bytes: 0,
-            commands: 0,
-            switches: 0,
-            trace: String::new(),
-            warnings: Vec::new(),
-            artefacts: BTreeMap::new(),
-            environment: None,
-            coverage: BTreeMap::new(),
-            earlier: None,
-            spec: None,
-            lost: None,
-            shrunk: None,
-            budgets: BTreeMap::new(),
-            cpu: None,
-        }
+        Record { test, part, title, points, seed, ..Record::default() }
     }
 
     /// Returns the warnings that are worth showing even if the run has passed.

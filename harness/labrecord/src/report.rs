@@ -66,7 +66,7 @@ pub enum Verdict {
 ///   hint       what your server saves before it answers RequestVote (Figure 2)
 ///   rerun      LAB_SEED=0x5eed cargo test raft_3A::re_election
 /// ```
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// A short description of the failure.
     pub title: String,

@@ -36,7 +36,7 @@ use crate::stored::Stored;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Stored", into = "Stored")]
 #[non_exhaustive]
 pub struct RunRecord {
@@ -142,18 +142,7 @@ impl RunRecord {
     /// fields as warnings, which `From` decodes and this function does not.
     #[must_use]
     pub fn new(base: Record) -> RunRecord {
-        RunRecord {
-            base,
-            line: None,
-            is_generated: false,
-            cause: None,
-            happened: None,
-            stop: None,
-            does_not_repeat: None,
-            at_home: None,
-            cpu_seconds: None,
-            details: Details::default(),
-        }
+        RunRecord { base, ..RunRecord::default() }
     }
 
     /// Returns `true` if the run ended at a `todo!`.

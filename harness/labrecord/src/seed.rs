@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// let seed: labrecord::Seed = "24301".parse().unwrap();
 /// assert_eq!(seed.to_string(), "0x5eed");
 /// ```
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed(pub u64);
 
 impl Seed {

@@ -9,7 +9,7 @@ use crate::course::Course;
 use crate::rubric::{Graded, Limits, Rubric};
 
 /// The result of one test on the student's machine.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Mark {
     pub about: About,
     /// The test's points in this course.

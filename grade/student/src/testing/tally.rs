@@ -52,7 +52,7 @@ pub struct Plan {
     pub variables: BTreeMap<String, String>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
     pub about: About,
     pub runs: u64,
@@ -290,17 +290,7 @@ impl Sweep {
 
 impl Tally {
     pub fn new(about: About) -> Tally {
-        Tally {
-            about,
-            runs: 0,
-            failures: 0,
-            virtual_time: Times::default(),
-            wall_time: Times::default(),
-            cpu: (0, 0),
-            situations: Situations::new(),
-            groups: BTreeMap::new(),
-            warnings: BTreeMap::new(),
-        }
+        Tally { about, ..Tally::default() }
     }
 
     pub fn add(&mut self, record: &Record) {
