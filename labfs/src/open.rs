@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io::{self, ErrorKind, SeekFrom};
+use std::mem::DropGuard;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,7 +10,6 @@ use labrt::dying::is_dying;
 use labrt::node::Node;
 use parking_lot::Mutex;
 
-use crate::contents::Contents;
 use crate::disk::{Disk, ensure_alive};
 use crate::faults::io_error;
 use crate::file::OpenOptions;
@@ -34,18 +34,6 @@ pub(crate) enum Start {
     /// At the file's position, which it advances.
     Position,
     Offset(u64),
-}
-
-/// Ends a write with what has landed, if its task is killed.
-struct Writing<'a> {
-    file: &'a Mutex<Contents>,
-    number: usize,
-}
-
-impl Drop for Writing<'_> {
-    fn drop(&mut self) {
-        self.file.lock().end_write(self.number);
-    }
 }
 
 impl Open {
@@ -129,11 +117,12 @@ impl Open {
             let number = contents.begin_write(at, &bytes[..count], sector)?;
             contents.land(number, *first);
             self.advance(start, at, count);
-            Ok((count, Writing { file, number }))
+            // If the task is killed, the write ends with what has landed.
+            Ok((count, DropGuard::new(number, |number| file.lock().end_write(number))))
         })?;
         for end in others {
             self.disk.step(operation, |_| {
-                file.lock().land(writing.number, *end);
+                file.lock().land(*writing, *end);
                 Ok(())
             })?;
         }

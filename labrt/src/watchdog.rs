@@ -6,6 +6,7 @@
 mod gauge;
 pub(crate) mod output;
 
+use std::mem::DropGuard;
 use std::panic::Location;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -91,29 +92,19 @@ impl Progress {
     /// Marks the running task as waiting for a nested run, until the returned guard is dropped. The watchdog does not
     /// report the task as stuck during that time.
     pub(crate) fn wait_for_another_run(&self) -> impl Drop {
-        struct Waiting<'a>(&'a AtomicU64);
-        impl Drop for Waiting<'_> {
-            fn drop(&mut self) {
-                self.0.fetch_add(1, Relaxed);
-            }
-        }
         self.other_runs.fetch_add(1, Relaxed);
-        Waiting(&self.other_runs)
+        DropGuard::new(&self.other_runs, |runs| _ = runs.fetch_add(1, Relaxed))
     }
 
     /// Stops the wall clock of the watchdog's measurements until the returned guard is dropped. They do not restart, or a
     /// stuck task could hide behind frequent waits.
     #[cfg(coroutines)]
     pub(crate) fn wait_for_helper(&self) -> impl Drop {
-        struct Waiting<'a>(&'a Progress);
-        impl Drop for Waiting<'_> {
-            fn drop(&mut self) {
-                let total = self.0.helped(Instant::now());
-                *self.0.helped.lock() = (total, None);
-            }
-        }
         self.helped.lock().1 = Some(Instant::now());
-        Waiting(self)
+        DropGuard::new(self, |progress| {
+            let total = progress.helped(Instant::now());
+            *progress.helped.lock() = (total, None);
+        })
     }
 
     fn helped(&self, now: Instant) -> Duration {

@@ -7,6 +7,7 @@
 //! std changes that count only when a panic is raised or caught. A [`Token`] splits those two events: creating one adds
 //! to the count of the creating thread, and redeeming it subtracts from that of the redeeming thread.
 
+use std::mem::DropGuard;
 use std::sync::Arc;
 use std::{panic, thread};
 
@@ -21,25 +22,18 @@ use crate::watchdog::Progress;
 /// A coroutine that is suspended between raising a panic and catching it.
 struct Token(Coroutine<(), (), ()>);
 
-// SAFETY: the coroutine's stack holds only `Pause` and the unwinder's pointer to a heap-allocated exception. std looks
+// SAFETY: the coroutine's stack holds only a `DropGuard` and the unwinder's pointer to a heap-allocated exception. std looks
 // up its thread-local count anew when the panic is caught.
 #[expect(unsafe_code, reason = "corosensei cannot know what a stack holds")]
 unsafe impl Send for Token {}
-
-struct Pause<'a>(&'a Yielder<(), ()>);
-
-impl Drop for Pause<'_> {
-    fn drop(&mut self) {
-        self.0.suspend(());
-    }
-}
 
 impl Token {
     fn new() -> Token {
         let stack = DefaultStack::new(DEFAULT_STACK_SIZE).expect("the system has a stack");
         let mut coroutine = Coroutine::with_stack(stack, |yielder, ()| {
             let _caught = panic::catch_unwind(panic::AssertUnwindSafe(|| {
-                let _pause = Pause(yielder);
+                let _pause =
+                    DropGuard::new(yielder, |yielder: &Yielder<(), ()>| yielder.suspend(()));
                 panic::resume_unwind(Box::new(()))
             }));
         });

@@ -1,6 +1,7 @@
 //! A reader-writer lock that cooperates with the scheduler. In a simulation, the kernel stores the lock's wait queue.
 
 use std::fmt;
+use std::mem::DropGuard;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
@@ -126,7 +127,11 @@ fn take_in_turn<G>(
         Access::Exclusive => "a rwlock (to write)",
     };
     task::preemption_point();
-    let queued = (!dying::is_dying()).then(|| Queued::join(lock, access));
+    // The task leaves the queue when its wait ends, even if it is killed.
+    let queued = (!dying::is_dying()).then(|| {
+        kernel::with(|kernel| kernel.join_queue(lock, access));
+        DropGuard::new(lock, |lock| kernel::with(|kernel| kernel.leave_queue(lock)))
+    });
     loop {
         if !kernel::with(|kernel| kernel.must_wait_in_queue(lock))
             && let Some(guard) = try_take()
@@ -136,22 +141,6 @@ fn take_in_turn<G>(
             return guard;
         }
         held::wait_for(lock, what);
-    }
-}
-
-/// A guard that removes the running task from a lock's wait queue when its wait ends, even if the task is killed.
-struct Queued(Key);
-
-impl Queued {
-    fn join(lock: Key, access: Access) -> Self {
-        kernel::with(|kernel| kernel.join_queue(lock, access));
-        Queued(lock)
-    }
-}
-
-impl Drop for Queued {
-    fn drop(&mut self) {
-        kernel::with(|kernel| kernel.leave_queue(self.0));
     }
 }
 

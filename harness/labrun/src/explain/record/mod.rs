@@ -4,6 +4,7 @@ mod blocked;
 mod exits;
 mod lines;
 
+use std::mem::DropGuard;
 use std::panic::Location;
 use std::sync::{Arc, OnceLock};
 
@@ -58,8 +59,8 @@ impl TestCase {
         let slot = Arc::clone(&waits);
         let outcome = sim::run(config, move || {
             labrt::blame::keep_waits(slot);
-            let lines = tracing::subscriber::set_default(Lines(scribe));
-            let _stop = Stop { recording: Arc::clone(&recorded), solution, _lines: lines };
+            let _lines = tracing::subscriber::set_default(Lines(scribe));
+            let _stop = DropGuard::new(Arc::clone(&recorded), |it| stop(&it, solution));
             body(Some(recorded));
         });
 
@@ -111,21 +112,13 @@ impl TestCase {
     }
 }
 
-/// Stops the recording when it is dropped, at the end of the run.
-struct Stop {
-    recording: Arc<Recording>,
-    solution: &'static [&'static str],
-    _lines: tracing::subscriber::DefaultGuard,
-}
-
-impl Drop for Stop {
-    fn drop(&mut self) {
-        for tape in self.recording.tapes() {
-            let tasks = tape.stop();
-            let of_servers = tasks.iter().filter(|task| is_in_lab_code(self.solution, task));
-            tape.run().waiting =
-                of_servers.filter_map(|task| waiting(self.solution, tape.group(), task)).collect();
-        }
+/// Stops a recording when its scenario ends, and notes what the servers' tasks are waiting for.
+fn stop(recording: &Recording, solution: &[&str]) {
+    for tape in recording.tapes() {
+        let tasks = tape.stop();
+        let of_servers = tasks.iter().filter(|task| is_in_lab_code(solution, task));
+        tape.run().waiting =
+            of_servers.filter_map(|task| waiting(solution, tape.group(), task)).collect();
     }
 }
 
