@@ -24,7 +24,7 @@ pub(crate) fn show<T: Serialize>(value: &T) -> Arc<str> {
     let mut serializer = Serializer::with_formatter(&mut text, Short::default());
     // This fails only if the text is too long, or for maps with keys that JSON does not support.
     let whole = Named(value).serialize(&mut serializer).is_ok();
-    let mut text = String::from_utf8_lossy(&text.0).into_owned();
+    let mut text = String::from_utf8_lossy_owned(text.0);
     if !whole {
         text.push_str(" ...");
     }

@@ -30,7 +30,7 @@ fn expect_report<S: Fn(&KvCluster) + Send + Sync + 'static>(
     for phrase in phrases {
         assert!(crate::child::words(&report).contains(phrase), "no {phrase:?} in {report}");
     }
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    String::from_utf8_lossy_owned(output.stdout)
 }
 
 /// The clerk panics on the scenario's own task.
@@ -59,7 +59,7 @@ fn a_history_that_is_not_linearizable_is_explained_and_written() {
     let path = root().join(path);
     let history = std::fs::read_to_string(path).unwrap();
     let history = format::parse(&history).unwrap();
-    assert!(matches!(check(&history, Budget::default()), CheckResult::NotLinearizable(_)));
+    std::assert_matches!(check(&history, Budget::default()), CheckResult::NotLinearizable(_));
 }
 
 fn clerk_without_a_history(kv: &KvCluster) -> Clerk {

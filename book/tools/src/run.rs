@@ -94,7 +94,7 @@ fn execute(script: &str, folder: &Path) -> Result<(bool, String), String> {
         .stdin(Stdio::null())
         .output()
         .map_err(|error| format!("bash: {error}"))?;
-    Ok((output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned()))
+    Ok((output.status.success(), String::from_utf8_lossy_owned(output.stdout)))
 }
 
 /// Returns each command, and the output that is shown for it.

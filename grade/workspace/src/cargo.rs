@@ -42,7 +42,7 @@ pub fn target(root: &Path) -> PathBuf {
         let metadata: Value = serde_json::from_slice(&run(root, &arguments, &[]).ok()?).ok()?;
         let folder = Path::new(metadata["build_directory"].as_str()?);
         // Keep the caller's spelling of `root`, in which cargo has resolved any links.
-        Some(root.join(folder.strip_prefix(metadata["workspace_root"].as_str()?).unwrap_or(folder)))
+        Some(root.join(folder.trim_prefix(metadata["workspace_root"].as_str()?)))
     };
     let find = || ask().unwrap_or_else(|| root.join("target"));
     KNOWN.with_borrow_mut(|known| known.entry(root.to_owned()).or_insert_with(find).clone())

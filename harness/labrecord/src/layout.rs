@@ -63,7 +63,7 @@ pub fn labelled_line(label: &str, text: &str) -> String {
         let label = if number == 0 { label } else { "" };
         // Some texts are already indented to this column, because they are also printed without a label. Avoid
         // indenting them twice.
-        let line = line.strip_prefix(&" ".repeat(LABELS)).unwrap_or(line);
+        let line = line.trim_prefix(&" ".repeat(LABELS));
         let indent = line.len() - line.trim_start().len();
         wrap(&format!("  {label:<10} {line}"), LABELS + indent)
     });

@@ -22,7 +22,7 @@ impl Stop {
     pub const FORM: &str = "a server or client, and a time in seconds, as in S1@2.996";
 
     fn parse(text: &str) -> Option<Stop> {
-        let (node, time) = text.strip_suffix('s').unwrap_or(text).split_once('@')?;
+        let (node, time) = text.trim_suffix('s').split_once('@')?;
         let (seconds, decimals) = time.split_once('.').unwrap_or((time, ""));
         let at = format!("{seconds}{decimals:0<6}").parse().ok()?;
         let is_whole = !node.is_empty() && !seconds.is_empty() && decimals.len() <= 6;

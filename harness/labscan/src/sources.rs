@@ -4,7 +4,7 @@
 //! is restored with `mv`, or after another copy of the workspace has used the same build folder.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::{self, FileTimes};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -77,7 +77,7 @@ impl Sources {
 
 #[expect(clippy::disallowed_methods, reason = "a file's time, outside the simulation")]
 fn touch(path: &Path) -> io::Result<()> {
-    File::options().read(true).write(cfg!(windows)).open(path)?.set_modified(SystemTime::now())
+    fs::set_times(path, FileTimes::new().set_modified(SystemTime::now()))
 }
 
 /// Returns the Rust files at or below `path`.

@@ -117,7 +117,7 @@ impl Remembered {
 
     /// Returns the line that tells the user of the workspace at `root` that `count` remembered seeds have run, if any have.
     pub fn summary(&self, count: usize, root: &Path) -> String {
-        let list = self.folder.strip_prefix(root).unwrap_or(&self.folder).join(LIST);
+        let list = self.folder.trim_prefix(root).join(LIST);
         let line =
             format!("Remembered seeds run: {count}. To forget them, delete {}.", list.display());
         if count == 0 { String::new() } else { wrap(&line, 2) + "\n" }

@@ -17,7 +17,7 @@ fn a_length_that_lies_is_refused() {
         for length in [1 << 60, u64::MAX, 1 << 20, 300] {
             let bytes = labgob::to_bytes(&length);
             let error = labgob::from_bytes::<T>(&bytes).err().expect("nothing follows the length");
-            assert!(matches!(error, DecodeError::UnexpectedEnd { .. }), "{error:?}");
+            std::assert_matches!(error, DecodeError::UnexpectedEnd { .. });
         }
     }
     refused::<Vec<u8>>();

@@ -39,5 +39,5 @@ fn errors_of(test: &str) -> String {
         .output()
         .expect("the test can run itself");
     assert!(!output.status.success());
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    String::from_utf8_lossy_owned(output.stderr)
 }

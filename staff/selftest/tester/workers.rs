@@ -51,7 +51,7 @@ mod sample {
                 scope.spawn(|| {
                     for _ in 0..10 {
                         let end = run(Command::new("true"), &limits).unwrap();
-                        assert!(matches!(end, End::Ended(status) if status.success()));
+                        std::assert_matches!(end, End::Ended(status) if status.success());
                     }
                 });
             }

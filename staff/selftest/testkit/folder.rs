@@ -74,7 +74,7 @@ impl Folder {
         let bash = Command::new("bash").args(["-o", "pipefail", "-c", line]).current_dir(&self.0);
         let bash = bash.env_clear().envs(environment()).stderr_to_stdout().timeout(TIMEOUT);
         let output = bash.output().unwrap();
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        let text = String::from_utf8_lossy_owned(output.stdout);
         assert!(output.status.success() == must_succeed, "`{line}`: {}\n{text}", output.status);
         Output(text)
     }

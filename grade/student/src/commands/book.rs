@@ -77,7 +77,7 @@ fn sources(files: &Files, labs: &Labs, language: &str) -> Files {
 /// Inlines the SVG figures from `book/figures`, so that they pick up the colours of the reader's theme.
 fn with_inline_figures(page: &str) -> String {
     let inline = |line: &str| {
-        let (_, file) = line.strip_prefix("![")?.strip_suffix(')')?.split_once("](")?;
+        let (_, file) = line.strip_circumfix("![", ')')?.split_once("](")?;
         let is_ours = file.trim_start_matches("../").starts_with("figures/");
         (is_ours && has_extension(file, "svg"))
             .then(|| format!("<div class=\"figure\">\n{{{{#include {file}}}}}\n</div>"))

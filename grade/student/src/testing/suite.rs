@@ -114,7 +114,7 @@ impl TestBinary {
         let output = command.output().with_context(|| path.to_string())?;
         let errors = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "{path} --list: {}\n{}", output.status, errors.trim_end());
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        let text = String::from_utf8_lossy_owned(output.stdout);
         Ok(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
     }
 }

@@ -4,7 +4,7 @@
 //! same build settings as its original, cargo treats the two as one package and reuses the existing artifacts.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::{self, File, FileTimes};
 use std::path::Path;
 
 use anyhow::Result;
@@ -45,7 +45,7 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<Te
         |path: &&String| package_of(path).is_some_and(|folder| !apart.contains(&**folder));
     for path in files.keys().filter(is_shared) {
         let time = fs::metadata(root.join(path))?.modified()?;
-        File::options().write(true).open(copy.root.join(path))?.set_modified(time)?;
+        fs::set_times(copy.root.join(path), FileTimes::new().set_modified(time))?;
     }
 
     let mut command = copy.command_for(lab);

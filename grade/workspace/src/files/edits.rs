@@ -17,7 +17,7 @@ pub fn is_unedited(root: &Path, path: &str, theirs: &[u8], ours: &[u8]) -> bool 
 
 /// Splits `text` into lines, ignoring a byte order mark, trailing whitespace and trailing blank lines.
 fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+    let text = text.trim_prefix("\u{feff}".as_bytes());
     text.trim_ascii_end().split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end)
 }
 

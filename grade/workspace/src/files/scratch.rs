@@ -3,7 +3,7 @@
 //! Most of them are in the run's build folder rather than `/tmp`. If a run is killed, the next run can then clean up.
 //! This does not use `tempfile`, which `make learn` would have to compile first.
 
-use std::fs::{self, File};
+use std::fs::{self, FileTimes};
 use std::io;
 #[cfg(unix)]
 use std::os::unix::fs::PermissionsExt as _;
@@ -69,9 +69,8 @@ pub fn copy(from: &Path, to: &Path, skipped: &[&Path]) -> Result<()> {
         let copied = if entry.file_type().is_dir() {
             fs::create_dir_all(&copy)
         } else {
-            let time = entry.metadata()?.modified()?;
-            let open = || File::options().read(true).write(cfg!(windows)).open(&copy);
-            fs::copy(entry.path(), &copy).and_then(|_| open()?.set_modified(time))
+            let times = FileTimes::new().set_modified(entry.metadata()?.modified()?);
+            fs::copy(entry.path(), &copy).and_then(|_| fs::set_times(&copy, times))
         };
         copied.with_context(|| copy.display().to_string())?;
     }

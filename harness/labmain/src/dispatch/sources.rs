@@ -61,7 +61,7 @@ pub(super) fn is_unwritten(root: &Path, lab: &Lab) -> bool {
 /// Returns the tests in a file. The module path is derived from the file's path relative to `top`.
 fn tests_in(file: &Path, top: &Path) -> Vec<String> {
     let mut module = String::new();
-    for name in &file.strip_prefix(top).unwrap_or(file).with_extension("") {
+    for name in &file.trim_prefix(top).with_extension("") {
         if !["lib", "main", "mod"].iter().any(|nameless| name == *nameless) {
             module.extend([&name.to_string_lossy(), "::"]);
         }

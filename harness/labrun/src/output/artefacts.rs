@@ -61,7 +61,7 @@ fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
 
 /// Formats a path as a user would type it in the workspace root: relative if possible, and with forward slashes.
 pub(crate) fn as_typed(path: &Path, workspace: &Path) -> String {
-    with_slashes(&path.strip_prefix(workspace).unwrap_or(path).to_string_lossy())
+    with_slashes(&path.trim_prefix(workspace).to_string_lossy())
 }
 
 /// Resolves a user-supplied path relative to the workspace root. The current directory would be the wrong base, because

@@ -99,7 +99,7 @@ fn encoded_value(operation: &Operation) -> Option<Vec<u8>> {
     let start = quoted.split(['"', '\\']).next()?;
     // The encoding of a whole value starts with its length, so "9 " does not match inside "19 ".
     let is_whole = &quoted[start.len()..] == "\"";
-    let start = if is_whole { start } else { start.strip_suffix("...").unwrap_or(start) };
+    let start = if is_whole { start } else { start.trim_suffix("...") };
     let bytes = if is_whole { labgob::to_bytes(start) } else { start.into() };
     (bytes.len() > 1 && start != operation.key).then_some(bytes)
 }

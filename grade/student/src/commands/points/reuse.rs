@@ -72,7 +72,7 @@ pub(super) fn note(reused: u64, root: &Path) -> Option<String> {
     let note = format!(
         "Reused the results of {}, since the code has not changed. To run every test again, delete {}.",
         counted(reused, "test"),
-        folder.strip_prefix(root).unwrap_or(&folder).display()
+        folder.trim_prefix(root).display()
     );
     (reused > 0).then(|| wrap(&note, 2) + "\n")
 }
