@@ -133,7 +133,7 @@ pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
 }
 
 /// Returns `true` if the crate's manifest builds the finished solution in `supplied/` instead of the student's `src/`.
-pub(crate) fn builds_supplied(root: &Path, name: &str) -> bool {
+pub fn builds_supplied(root: &Path, name: &str) -> bool {
     let library = Manifest::read(root, name).lib;
     library
         .as_ref()

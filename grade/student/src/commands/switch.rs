@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, ensure};
 use labrecord::words;
 use labscan::course::supplied_reminder;
+use labscan::dependencies::builds_supplied;
 use labworkspace::files::workspace;
 use labworkspace::labs::{BESIDE, Labs, NOTICE, Place, crates_of};
 use toml_edit::{DocumentMut, Item, table, value};
@@ -69,41 +70,13 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 /// Returns the crates that are currently switched to their supplied version.
 pub(crate) fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
     let mut crates = crates_of(labs.all());
-    crates.retain(|name| {
-        let manifest = fs::read_to_string(root.join(name).join("Cargo.toml")).unwrap_or_default();
-        let [library, _] = keys();
-        manifest.parse().is_ok_and(|manifest| library.is_set_in(&manifest))
-    });
+    crates.retain(|name| builds_supplied(root, name));
     crates
 }
 
 /// Prints a reminder if supplied crates are in use.
 pub(crate) fn remind(root: &Path, labs: &Labs) {
     eprint!("{}", supplied_reminder(root, labs.all()).unwrap_or_default());
-}
-
-/// A key in a crate's `Cargo.toml`, and the value that it has while the supplied version is in use.
-struct Key {
-    table: &'static str,
-    name: &'static str,
-    value: String,
-}
-
-fn keys() -> [Key; 2] {
-    [
-        Key { table: "lib", name: "path", value: format!("{BESIDE}/lib.rs") },
-        Key { table: "package", name: "build", value: NOTICE.to_owned() },
-    ]
-}
-
-impl Key {
-    fn of<'a>(&self, manifest: &'a DocumentMut) -> Option<&'a Item> {
-        manifest.get(self.table)?.get(self.name)
-    }
-
-    fn is_set_in(&self, manifest: &DocumentMut) -> bool {
-        self.of(manifest).and_then(Item::as_str) == Some(&self.value)
-    }
 }
 
 fn switch(file: &Path, version: Version) -> Result<()> {
@@ -118,29 +91,15 @@ fn switch(file: &Path, version: Version) -> Result<()> {
 /// Edits a manifest to select `version`, preserving everything else in it.
 fn switched(text: &str, version: Version) -> Result<String> {
     let mut manifest: DocumentMut = text.parse().map_err(labworkspace::files::text::brief)?;
-    // Earlier releases also set a build script, so switching back removes that too.
-    let [library, script] = keys();
-    for key in [library].into_iter().chain((version == Version::Own).then_some(script)) {
-        let is_set = key.is_set_in(&manifest);
-        if version == Version::Supplied && !is_set {
-            ensure!(
-                key.of(&manifest).is_none(),
-                "remove your `{}` from [{}] first",
-                key.name,
-                key.table
-            );
-            let keys = manifest.entry(key.table).or_insert_with(table).as_table_like_mut();
-            keys.with_context(|| format!("`{}` is not a table", key.table))?
-                .insert(key.name, value(key.value));
-        } else if version == Version::Own
-            && is_set
-            && let Some(keys) = manifest[key.table].as_table_like_mut()
-        {
-            keys.remove(key.name);
-            if keys.is_empty() {
-                manifest.remove(key.table);
-            }
-        }
+    let library = format!("{BESIDE}/lib.rs");
+    if version == Version::Own {
+        remove(&mut manifest, "lib", "path", &library);
+        // A lab folder of 2027.1 or earlier also has a build script while it is switched.
+        remove(&mut manifest, "package", "build", NOTICE);
+    } else {
+        let keys = manifest.entry("lib").or_insert_with(table).as_table_like_mut();
+        let path = keys.context("`lib` is not a table")?.entry("path").or_insert(value(&library));
+        ensure!(path.as_str() == Some(&library), "remove your `path` from [lib] first");
     }
     let switched = manifest.to_string();
     Ok(if text.contains("\r\n") {
@@ -148,6 +107,18 @@ fn switched(text: &str, version: Version) -> Result<String> {
     } else {
         switched
     })
+}
+
+/// Removes a key if it has this value, and its table if that is then empty.
+fn remove(manifest: &mut DocumentMut, table: &str, key: &str, value: &str) {
+    if let Some(keys) = manifest.as_table_mut().get_mut(table).and_then(Item::as_table_like_mut)
+        && keys.get(key).and_then(Item::as_str) == Some(value)
+    {
+        keys.remove(key);
+        if keys.is_empty() {
+            manifest.remove(table);
+        }
+    }
 }
 
 /// Returns a copy of a crate's manifest that selects the student's own version. Returns `None` if the manifest cannot
