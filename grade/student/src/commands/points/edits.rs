@@ -50,7 +50,7 @@ impl<'a> Edits<'a> {
                 continue;
             }
             // Rebuild with the same sources as the student's build, which has just succeeded, but with the handout's
-            // original manifests. If this build fails, the cause must be the dependencies that the student added.
+            // original files. If this build fails, the likely cause is one of the dependencies that the student added.
             let supplied = switch::in_use(self.root, &self.labs);
             let mut own = crates_of(self.labs.used_by([lab]));
             own.retain(|name| !supplied.contains(name));
@@ -67,7 +67,7 @@ impl<'a> Edits<'a> {
             );
             for mark in marks {
                 mark.forfeit = Some(format!(
-                    "does not compile without {names}, which the grader does not provide"
+                    "does not compile with the handout's original files; you added or replaced {names}"
                 ));
             }
         }
