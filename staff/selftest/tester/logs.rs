@@ -3,7 +3,8 @@
 use std::process::Command;
 use std::time::Duration;
 
-use labrun::log::{Columns, old_style, paint};
+use lablog::Columns;
+use labrun::log::{old_style, paint};
 use labsystem::lab;
 use raftapi::ServerId;
 

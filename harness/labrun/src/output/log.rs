@@ -20,9 +20,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
-pub use lablog::Columns;
-use lablog::Topics;
 use lablog::lines::{self, Forwarding, Line, Lines, Listener};
+use lablog::{Columns, Topics};
 use labrpc::{NetEvent, NetEventKind};
 use labrt::node::Node;
 use labrt::sim;

@@ -88,10 +88,7 @@ fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> Strin
     let read = page(lab, part, root).map(|page| format!("  read       {page}\n"));
     let read = read.unwrap_or_default();
     let Some(report) = first.report.as_ref().filter(|_| !first.is_unwritten()) else {
-        // Test binaries from earlier releases do not report a test's line number. Without it, the first test in the
-        // part is unknown, so suggest running the whole part.
-        let filter = if first.line.is_some() { test } else { part };
-        return format!("next: write part {part}\n{read}  start with cargo test {filter}\n");
+        return format!("next: write part {part}\n{read}  start with cargo test {test}\n");
     };
     format!(
         "next: {} of {} tests in part {part} fail; start with {test}\n{}  rerun      {}\n{read}",
