@@ -111,11 +111,8 @@ impl Visit for Line {
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        let _ = match field.name() {
-            "message" => write!(self.message, "{value}"),
-            name if PLACE_OF_RECORD.contains(&name) => Ok(()),
-            name => write!(self.fields, " {name}={value}"),
-        };
+        // Without the quotes that `Debug` would add.
+        self.record_debug(field, &format_args!("{value}"));
     }
 }
 

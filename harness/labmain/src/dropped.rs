@@ -8,6 +8,7 @@ use std::env::consts::FAMILY;
 use std::fs;
 use std::path::Path;
 
+use labscan::sources::rust_files;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 use syn::{Attribute, Item};
@@ -62,16 +63,9 @@ fn is_test_macro(path: &str) -> bool {
     path != "test" && (is_test_attribute(name) || name == "case")
 }
 
-fn mentions_test_macro(path: &Path) -> bool {
-    if path.extension().is_some_and(|extension| extension == "rs") {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        return attribute_names(&text).any(is_test_macro);
-    }
-    fs::read_dir(path)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .any(|entry| mentions_test_macro(&entry.path()))
+fn mentions_test_macro(folder: &Path) -> bool {
+    let mut texts = rust_files(folder).into_iter().flat_map(fs::read_to_string);
+    texts.any(|text| attribute_names(&text).any(is_test_macro))
 }
 
 fn items_in(file: &Path) -> Vec<Item> {

@@ -7,7 +7,7 @@ use crate::manifest::Lab;
 use crate::outline::Outlines;
 use crate::rubric::Action;
 use crate::scanner::{self, HashOrder, Kind, Objection};
-use crate::work::Work;
+use crate::work::{self, Work};
 
 /// The results of the scan and the dependency check, under a course's rubric.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ impl Assessment {
         let Course { root, labs, rubric } = course;
         let unreadable = crates.iter().filter_map(|name| work.why_left_out(name));
         let mut added = dependencies::added(root, crates);
-        let sources = |added: &Added| work.files_of(&[&added.owner]);
+        let sources = |added: &Added| work::sources(&work.files, &[&added.owner]);
         added.retain_mut(|added| {
             added.escapes = added.escapes && scanner::mentions(&sources(added), &added.name);
             added.escapes || !added.is_provided
@@ -59,7 +59,8 @@ impl Assessment {
         };
 
         let allowances: Vec<_> = labs.iter().map(Lab::allowance).collect();
-        let report = scanner::report_with(&work.files_of(crates), &allowances, outlines);
+        let report =
+            scanner::report_with(&work::sources(&work.files, crates), &allowances, outlines);
         assessment.hash_order = report.hash_order;
         assessment.undecodable = report.undecodable;
         for objection in report.objections {

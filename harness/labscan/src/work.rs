@@ -109,12 +109,6 @@ impl Work {
         Ok((sources, others))
     }
 
-    pub(crate) fn files_of(&self, crates: &[&str]) -> Files {
-        let mut files = self.files.clone();
-        files.retain(|path, _| crates.iter().any(|name| is_source_of(name, path)));
-        files
-    }
-
     /// Returns why a crate cannot be read, or `None` if it can.
     pub fn why_left_out(&self, name: &str) -> Option<&str> {
         self.left_out.get(name).map(String::as_str)
@@ -123,6 +117,13 @@ impl Work {
     pub fn has(&self, name: &str) -> bool {
         self.files.contains_key(&format!("{name}/src/lib.rs"))
     }
+}
+
+/// Returns the files in the `src` folders of these crates.
+pub fn sources(files: &Files, crates: &[&str]) -> Files {
+    let mut files = files.clone();
+    files.retain(|path, _| crates.iter().any(|name| is_source_of(name, path)));
+    files
 }
 
 impl Source {
