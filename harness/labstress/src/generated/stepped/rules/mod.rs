@@ -91,9 +91,43 @@ struct Rule {
     /// The races that every seed plays: a part, a path, and the ends of the link at which tasks are paused. Of all the
     /// other races, each seed plays a random sample.
     races: &'static [(Part, Path, &'static [End])],
-    /// The function that runs the scenario. Its last argument is the current leader. When the scenario starts, every
-    /// server has applied that leader's whole log. The function returns `None` if it fails to set up the context.
-    play: fn(&Director<'_>, Context, ServerId) -> Option<()>,
+    play: Play,
+}
+
+/// A function that runs a rule's scenario. Its last argument is the current leader. When the scenario starts, every
+/// server has applied that leader's whole log. The function returns `None` if it fails to set up the context.
+type Play = fn(&Director<'_>, Context, ServerId) -> Option<()>;
+
+/// Returns a rule that is tested from 3A on, on every path, without conditions or races.
+const fn rule(name: &'static str, play: Play) -> Rule {
+    let (paths, first_part) = (ALL_PATHS, Part::Elections);
+    Rule { name, paths, conditions: &[], first_part, plays: 5, needs_five: false, races: &[], play }
+}
+
+impl Rule {
+    const fn tested_from(self, first_part: Part) -> Rule {
+        Rule { first_part, ..self }
+    }
+
+    const fn paths(self, paths: &'static [Path]) -> Rule {
+        Rule { paths, ..self }
+    }
+
+    const fn conditions(self, conditions: &'static [Condition]) -> Rule {
+        Rule { conditions, ..self }
+    }
+
+    const fn plays(self, plays: usize) -> Rule {
+        Rule { plays, ..self }
+    }
+
+    const fn needs_five(self) -> Rule {
+        Rule { needs_five: true, ..self }
+    }
+
+    const fn races(self, races: &'static [(Part, Path, &'static [End])]) -> Rule {
+        Rule { races, ..self }
+    }
 }
 
 /// The value of `Rule::plays` in 3B with five servers, for a rule that needs them.
@@ -103,213 +137,97 @@ const REQUESTS: &[Path] = &[Append, Vote, Snapshot];
 const ALL_PATHS: &[Path] = &[Append, Vote, Snapshot, AppendReply, VoteReply, SnapshotReply];
 
 const RULES: &[Rule] = &[
-    Rule {
-        name: "a server votes for one candidate per term",
-        paths: ALL_PATHS,
-        conditions: &[Compacted, SameCandidate, Restart],
-        first_part: Part::Elections,
-        plays: 5,
-        needs_five: false,
-        races: &[(Part::Elections, Vote, &[Receiver]), (Part::Persistence, Vote, &[Receiver])],
-        play: votes::one_vote,
-    },
-    Rule {
-        name: "a leader has voted for itself",
-        paths: &[Vote],
-        conditions: &[Compacted, SameCandidate, Restart],
-        first_part: Part::Elections,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: votes::own_vote,
-    },
-    Rule {
-        name: "a voter refuses a shorter log",
-        paths: &[Vote],
-        conditions: &[Compacted, SameCandidate, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[(Part::Log, Vote, &[Receiver])],
-        play: votes::shorter_log,
-    },
-    Rule {
-        name: "a voter refuses a longer log that ends in an earlier term",
-        paths: &[Vote],
-        conditions: &[Compacted, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: votes::older_log,
-    },
-    Rule {
-        name: "a candidate needs the votes of a majority",
-        paths: &[VoteReply],
-        conditions: &[SameCandidate],
-        first_part: Part::Elections,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: votes::too_few_votes,
-    },
-    Rule {
-        name: "a candidate counts only the votes of its current election",
-        paths: &[Append, Vote, Snapshot, VoteReply],
-        conditions: &[],
-        first_part: Part::Elections,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: votes::stale_votes,
-    },
-    Rule {
-        name: "a leader steps down for a newer term",
-        paths: ALL_PATHS,
-        conditions: &[Compacted, Restart],
-        first_part: Part::Elections,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: terms::leader_steps_down,
-    },
-    Rule {
-        name: "a follower adopts a newer term",
-        paths: REQUESTS,
-        conditions: &[Compacted, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[(Part::Log, Vote, &[Receiver])],
-        play: terms::follower_adopts_term,
-    },
-    Rule {
-        name: "a follower rejects an earlier leader",
-        paths: &[Append, Snapshot],
-        conditions: &[Compacted, SameCandidate, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: terms::follower_rejects_old_leader,
-    },
-    Rule {
-        name: "a follower replaces conflicting entries",
-        paths: &[Append, Snapshot],
-        conditions: &[Compacted, EarlierTerm, Restart],
-        first_part: Part::Log,
-        plays: 8,
-        needs_five: false,
-        races: &[],
-        play: logs::conflict,
-    },
-    Rule {
-        name: "a follower commits only entries that it has matched",
-        paths: &[Append, Snapshot],
-        conditions: &[Compacted, EarlierTerm, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: true,
-        races: &[],
-        play: logs::follower_commit,
-    },
-    Rule {
-        name: "a follower keeps the entries that it has acknowledged",
-        paths: &[Append, Snapshot],
-        conditions: &[Compacted, EarlierTerm, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[
+    rule("a server votes for one candidate per term", votes::one_vote)
+        .conditions(&[Compacted, SameCandidate, Restart])
+        .races(&[(Part::Elections, Vote, &[Receiver]), (Part::Persistence, Vote, &[Receiver])]),
+    rule("a leader has voted for itself", votes::own_vote)
+        .conditions(&[Compacted, SameCandidate, Restart])
+        .paths(&[Vote]),
+    rule("a voter refuses a shorter log", votes::shorter_log)
+        .tested_from(Part::Log)
+        .paths(&[Vote])
+        .conditions(&[Compacted, SameCandidate, Restart])
+        .races(&[(Part::Log, Vote, &[Receiver])]),
+    rule("a voter refuses a longer log that ends in an earlier term", votes::older_log)
+        .tested_from(Part::Log)
+        .paths(&[Vote])
+        .conditions(&[Compacted, Restart]),
+    rule("a candidate needs the votes of a majority", votes::too_few_votes)
+        .paths(&[VoteReply])
+        .conditions(&[SameCandidate]),
+    rule("a candidate counts only the votes of its current election", votes::stale_votes)
+        .paths(&[Append, Vote, Snapshot, VoteReply]),
+    rule("a leader steps down for a newer term", terms::leader_steps_down)
+        .conditions(&[Compacted, Restart]),
+    rule("a follower adopts a newer term", terms::follower_adopts_term)
+        .tested_from(Part::Log)
+        .paths(REQUESTS)
+        .conditions(&[Compacted, Restart])
+        .races(&[(Part::Log, Vote, &[Receiver])]),
+    rule("a follower rejects an earlier leader", terms::follower_rejects_old_leader)
+        .tested_from(Part::Log)
+        .paths(&[Append, Snapshot])
+        .conditions(&[Compacted, SameCandidate, Restart]),
+    rule("a follower replaces conflicting entries", logs::conflict)
+        .tested_from(Part::Log)
+        .paths(&[Append, Snapshot])
+        .conditions(&[Compacted, EarlierTerm, Restart])
+        .plays(8),
+    rule("a follower commits only entries that it has matched", logs::follower_commit)
+        .tested_from(Part::Log)
+        .paths(&[Append, Snapshot])
+        .conditions(&[Compacted, EarlierTerm, Restart])
+        .needs_five(),
+    rule("a follower keeps the entries that it has acknowledged", logs::late_request)
+        .tested_from(Part::Log)
+        .paths(&[Append, Snapshot])
+        .conditions(&[Compacted, EarlierTerm, Restart])
+        .races(&[
             (Part::Log, Append, &[Receiver]),
             (Part::Persistence, Append, &[Receiver]),
             (Part::Snapshots, Snapshot, &[Receiver]),
-        ],
-        play: logs::late_request,
-    },
-    Rule {
-        name: "a slow service gets commands and snapshots in order",
-        paths: &[Snapshot],
-        conditions: &[Compacted, Restart],
-        first_part: Part::Snapshots,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: logs::slow_service,
-    },
-    Rule {
-        name: "a leader commits no entry of an earlier term by counting",
-        paths: &[AppendReply, SnapshotReply],
-        conditions: &[Compacted, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: true,
-        races: &[
+        ]),
+    rule("a slow service gets commands and snapshots in order", logs::slow_service)
+        .tested_from(Part::Snapshots)
+        .paths(&[Snapshot])
+        .conditions(&[Compacted, Restart]),
+    rule("a leader commits no entry of an earlier term by counting", commits::figure_8)
+        .tested_from(Part::Log)
+        .paths(&[AppendReply, SnapshotReply])
+        .conditions(&[Compacted, Restart])
+        .needs_five()
+        .races(&[
             (Part::Log, AppendReply, &[Sender]),
             (Part::Snapshots, SnapshotReply, &[Receiver]),
-        ],
-        play: commits::figure_8,
-    },
-    Rule {
-        name: "a leader counts only what a follower has acknowledged",
-        paths: &[AppendReply, SnapshotReply],
-        conditions: &[Compacted, EarlierTerm],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: commits::acknowledged_only,
-    },
-    Rule {
-        name: "a deposed leader's unfinished work changes nothing",
-        paths: &[Append, Snapshot, AppendReply, SnapshotReply],
-        conditions: &[],
-        first_part: Part::Log,
-        plays: 2,
-        needs_five: false,
-        races: &[(Part::Log, Append, &[Sender]), (Part::Log, AppendReply, &[Receiver])],
-        play: terms::deposed_leader,
-    },
-    Rule {
-        name: "a follower never goes back to an older state",
-        paths: &[Append, Snapshot],
-        conditions: &[Compacted, Restart],
-        first_part: Part::Snapshots,
-        plays: 5,
-        needs_five: false,
-        races: &[(Part::Snapshots, Snapshot, &[Sender, Receiver])],
-        play: logs::overtaken_requests,
-    },
-    Rule {
-        name: "a leader ignores replies to its earlier leadership",
-        paths: &[AppendReply, SnapshotReply],
-        conditions: &[Compacted],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: true,
-        races: &[(Part::Log, AppendReply, &[Receiver])],
-        play: commits::stale_replies,
-    },
-    Rule {
-        name: "a follower catches up after lost replies, without new commands",
-        paths: &[AppendReply, SnapshotReply],
-        conditions: &[Compacted, EarlierTerm, Restart],
-        first_part: Part::Log,
-        plays: 5,
-        needs_five: false,
-        races: &[],
-        play: logs::lost_replies,
-    },
-    Rule {
-        name: "a follower installs no snapshot from an earlier term",
-        paths: &[Snapshot],
-        conditions: &[],
-        first_part: Part::Snapshots,
-        plays: 1,
-        needs_five: false,
-        races: &[],
-        play: terms::stale_snapshot,
-    },
+        ]),
+    rule("a leader counts only what a follower has acknowledged", commits::acknowledged_only)
+        .tested_from(Part::Log)
+        .paths(&[AppendReply, SnapshotReply])
+        .conditions(&[Compacted, EarlierTerm]),
+    rule("a deposed leader's unfinished work changes nothing", terms::deposed_leader)
+        .tested_from(Part::Log)
+        .paths(&[Append, Snapshot, AppendReply, SnapshotReply])
+        .plays(2)
+        .races(&[(Part::Log, Append, &[Sender]), (Part::Log, AppendReply, &[Receiver])]),
+    rule("a follower never goes back to an older state", logs::overtaken_requests)
+        .tested_from(Part::Snapshots)
+        .paths(&[Append, Snapshot])
+        .conditions(&[Compacted, Restart])
+        .races(&[(Part::Snapshots, Snapshot, &[Sender, Receiver])]),
+    rule("a leader ignores replies to its earlier leadership", commits::stale_replies)
+        .tested_from(Part::Log)
+        .paths(&[AppendReply, SnapshotReply])
+        .conditions(&[Compacted])
+        .needs_five()
+        .races(&[(Part::Log, AppendReply, &[Receiver])]),
+    rule("a follower catches up after lost replies, without new commands", logs::lost_replies)
+        .tested_from(Part::Log)
+        .paths(&[AppendReply, SnapshotReply])
+        .conditions(&[Compacted, EarlierTerm, Restart]),
+    rule("a follower installs no snapshot from an earlier term", terms::stale_snapshot)
+        .tested_from(Part::Snapshots)
+        .paths(&[Snapshot])
+        .plays(1),
 ];
 
 /// A rule, and the circumstances in which a scenario tests it.
