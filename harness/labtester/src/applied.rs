@@ -11,6 +11,7 @@ use labrt::collections::HashMap;
 use labrt::time::Duration;
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 
+use crate::premises::{self, Premise};
 use crate::report::Failure;
 use crate::text::{at, command as show};
 
@@ -63,15 +64,6 @@ pub struct Applied {
     has_wrong_terms: bool,
     has_applied_after_restart: bool,
     has_caught_up_by_snapshot: bool,
-}
-
-/// A summary of the history, from which [`crate::premises`] detects coverage conditions.
-pub(crate) struct Highlights {
-    /// The number of distinct servers that accepted a command which was later applied.
-    pub(crate) committers: usize,
-    pub(crate) has_replaced_entry: bool,
-    pub(crate) has_applied_after_restart: bool,
-    pub(crate) has_caught_up_by_snapshot: bool,
 }
 
 /// A committed entry, the server that applied it first, and when.
@@ -598,7 +590,8 @@ impl Applied {
         indexes.filter_map(|index| self.at(index)).map(|command| command.len()).sum()
     }
 
-    pub(crate) fn highlights(&self) -> Highlights {
+    /// Returns the premises that concern applied entries, and whether each has been met.
+    pub(crate) fn premises(&self) -> [(Premise, bool); 5] {
         let mut committers = BTreeSet::new();
         let mut has_replaced_entry = false;
         for (id, (_, server)) in &self.promises {
@@ -608,12 +601,13 @@ impl Applied {
                 None => {}
             }
         }
-        Highlights {
-            committers: committers.len(),
-            has_replaced_entry,
-            has_applied_after_restart: self.has_applied_after_restart,
-            has_caught_up_by_snapshot: self.has_caught_up_by_snapshot,
-        }
+        [
+            (premises::COMMAND_APPLIED, !committers.is_empty()),
+            (premises::TWO_LEADERS_COMMIT, committers.len() > 1),
+            (premises::ENTRY_REPLACED, has_replaced_entry),
+            (premises::RESTARTED_SERVER_APPLIES, self.has_applied_after_restart),
+            (premises::SNAPSHOT_INSTALLED, self.has_caught_up_by_snapshot),
+        ]
     }
 
     /// Returns how many snapshots this server's Raft has passed to its service.

@@ -7,7 +7,6 @@ use labrt::sim;
 pub use labworld::Premise;
 use raftapi::harness::Disk as _;
 
-use crate::checker::History;
 use crate::cluster::Cluster;
 
 /// A server has become leader. A solution cannot pass by merely claiming to lead: every test also checks that a new
@@ -73,37 +72,25 @@ impl Cluster {
         let witness = || {
             let stats = self.stats();
             let has_snapshot = |server| self.persister(server).snapshots() > 0;
-            let of_history = self.checker().ask(shown_by);
+            let (of_entries, leaders) = self
+                .checker()
+                .ask(|history| (history.applied.premises(), history.elections.leaders()));
             let has_discarded = |server| {
                 let applied = self.checker().ask(|history| history.applied.bytes_applied(server));
                 self.persister(server).raft_state_size() < applied
             };
             let others = [
+                (LEADER_ELECTED, !leaders.is_empty()),
+                (LEADER_REPLACED, leaders.iter().any(|(_, server, _)| *server != leaders[0].1)),
                 (ENTRIES_DISCARDED, self.servers().any(has_discarded)),
                 (SNAPSHOT_SAVED, self.servers().any(has_snapshot)),
                 (MESSAGE_LOST, stats.requests_lost + stats.replies_lost > 0),
                 (REPLY_LATE, stats.late_replies > 0),
             ];
-            for (premise, has_happened) in of_history.into_iter().chain(others) {
-                if has_happened {
-                    self.world().witness(premise);
-                }
+            for (premise, has_happened) in of_entries.into_iter().chain(others) {
+                self.world().witness_if(has_happened, premise);
             }
         };
         sim::observe(witness).unwrap_or_else(witness);
     }
-}
-
-fn shown_by(History { applied, elections, .. }: &History) -> [(Premise, bool); 7] {
-    let leaders = elections.leaders();
-    let highlights = applied.highlights();
-    [
-        (LEADER_ELECTED, !leaders.is_empty()),
-        (LEADER_REPLACED, leaders.iter().any(|(_, server, _)| *server != leaders[0].1)),
-        (COMMAND_APPLIED, highlights.committers > 0),
-        (TWO_LEADERS_COMMIT, highlights.committers > 1),
-        (ENTRY_REPLACED, highlights.has_replaced_entry),
-        (RESTARTED_SERVER_APPLIES, highlights.has_applied_after_restart),
-        (SNAPSHOT_INSTALLED, highlights.has_caught_up_by_snapshot),
-    ]
 }

@@ -74,9 +74,7 @@ impl Cluster {
             is_due = has_answered.load(Relaxed) || is_relied_on();
             is_due
         });
-        if is_due {
-            self.witness(SLOW_SERVER_CRASHED);
-        }
+        self.world().witness_if(is_due, SLOW_SERVER_CRASHED);
         drop(active);
         let (was_saving, restarts, now) = (saving.is_held(), self.restarts(), sim::elapsed());
         self.restart(server);

@@ -332,6 +332,14 @@ impl World {
         self.measures().witness(premise);
     }
 
+    /// Calls [`witness`](Self::witness) if `has_happened` is `true`.
+    #[doc(hidden)]
+    pub fn witness_if(&self, has_happened: bool, premise: Premise) {
+        if has_happened {
+            self.witness(premise);
+        }
+    }
+
     /// Reports that a check was skipped. `what` should name the check and give the reason.
     pub fn not_checked(&self, what: &str) {
         self.measures().note(Note::NotChecked(what.to_owned()));

@@ -240,9 +240,7 @@ impl ExtCluster {
                     ),
             );
         }
-        if has_accepted {
-            self.witness(LEADER_GIVES_UP);
-        }
+        self.world().witness_if(has_accepted, LEADER_GIVES_UP);
     }
 
     /// Checks that some server applies a new command within 10 s. A majority of the voters must be

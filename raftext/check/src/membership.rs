@@ -249,9 +249,7 @@ impl ExtCluster {
                 .hint(if reached.is_joint() { STAYS_JOINT } else { "" })
                 .raise();
         }
-        if removes_leader {
-            self.witness(LEADER_REMOVED);
-        }
+        self.world().witness_if(removes_leader, LEADER_REMOVED);
     }
 
     /// Checks that a voter knows the latest configuration. All members must be up and connected.
@@ -338,9 +336,7 @@ impl ExtCluster {
             configuration.members().into_iter().filter(|member| self.is_connected(*member))
         {
             if self.reaches(server, index, deadline) {
-                if configuration.learners.contains(&server) {
-                    self.witness(LEARNER_FOLLOWS);
-                }
+                self.world().witness_if(configuration.learners.contains(&server), LEARNER_FOLLOWS);
                 continue;
             }
             // The server may have been removed during the wait, because a leader is allowed to queue requests.

@@ -89,9 +89,7 @@ impl ExtCluster {
         let leads = self.try_transfer(leader, target, patience);
         let new_term = self.term_of(target);
         if leads && new_term == term.next() {
-            if sim::elapsed() <= began + PROMPT_TRANSFER {
-                self.witness(PROMPT_TAKEOVER);
-            }
+            self.world().witness_if(sim::elapsed() <= began + PROMPT_TRANSFER, PROMPT_TAKEOVER);
             self.expect_votes(
                 target,
                 "that TimeoutNow starts an election, rather than making the target the leader \

@@ -172,7 +172,7 @@ impl Sharded {
                 // request did harm.
                 let call = echo.begin(move || resend(&leader, method, &bytes));
                 let has_ended = wait_until(Duration::from_secs(1), || call.has_ended());
-                self.witness_if(has_ended && call.wait().is_ok(), REPEATED);
+                self.world.witness_if(has_ended && call.wait().is_ok(), REPEATED);
             }
         }
     }

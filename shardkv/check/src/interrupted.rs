@@ -256,7 +256,7 @@ impl Sharded {
         self.put_in_charge(&successor);
         if has_begun {
             self.expect_published(proposal.num, when);
-            self.witness_if(was_unfinished, RECOVERED);
+            self.world.witness_if(was_unfinished, RECOVERED);
         } else if self.query_of(&successor).num < proposal.num {
             // The previous controller's put may still be in flight, and may reach the store before this proposal does.
             // Call `recover` again afterwards, to complete the previous controller's change in that case.

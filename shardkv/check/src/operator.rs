@@ -224,7 +224,7 @@ impl Job {
         let is_paused = || self.service.wire.has_paused(self.controller());
         self.expect(|| is_paused() || self.has_returned());
         self.service.world.sleep(TO_TAKE_EFFECT);
-        self.service.witness_if(is_paused() && self.has_called_a_group(), PAUSED);
+        self.service.world.witness_if(is_paused() && self.has_called_a_group(), PAUSED);
         self.service.wire.has_reached_pause(self.controller())
     }
 
@@ -282,7 +282,7 @@ impl Job {
         self.resume();
         self.expect(|| self.has_returned());
 
-        self.service.witness_if(is_superseded, SUPERSEDED);
+        self.service.world.witness_if(is_superseded, SUPERSEDED);
         let journal = journal.lock();
         self.service.witness_return(&journal, &journal.turns[self.turn]);
     }

@@ -92,28 +92,29 @@ impl Sharded {
             let mut before = journal.events.iter().take_while(|event| event.at <= visit.from);
             before.any(|event| event.kind == kind && event.group == group)
         };
-        self.witness_if(had(EventKind::LeaderLost), NEW_LEADER);
-        self.witness_if(had(EventKind::Restarted), RESTARTED);
-        self.witness_if(journal.restored.contains(&group), RESTORED);
+        self.world.witness_if(had(EventKind::LeaderLost), NEW_LEADER);
+        self.world.witness_if(had(EventKind::Restarted), RESTARTED);
+        self.world.witness_if(journal.restored.contains(&group), RESTORED);
 
         let mut members = journal.current().groups.keys();
-        self.witness_if(members.any(|&member| !self.is_up(member)), SERVED_IN_OUTAGE);
+        self.world.witness_if(members.any(|&member| !self.is_up(member)), SERVED_IN_OUTAGE);
         let spans_it = |turn: &Turn| turn.from <= visit.from && turn.to.is_none();
-        self.witness_if(journal.turns.last().is_some_and(spans_it), SERVED_IN_CHANGE);
+        self.world.witness_if(journal.turns.last().is_some_and(spans_it), SERVED_IN_CHANGE);
     }
 
     /// Records the coverage conditions met by a put.
     pub(crate) fn witness_put(&self, key: &str, visit: &Visit, result: Result<(), PutError>) {
         let journal = self.journal.lock();
-        self.witness_if(matches!(result, Err(PutError::NoKey | PutError::WrongVersion)), REFUSED);
+        self.world
+            .witness_if(matches!(result, Err(PutError::NoKey | PutError::WrongVersion)), REFUSED);
 
         let answerer = journal.answered_by(visit);
         let contacts = journal.contacts_since(&visit.client, visit.from);
         let was_resent =
             contacts.iter().any(|contact| contact.group.is_some() && contact.group != answerer);
-        self.witness_if(was_resent, RESENT);
+        self.world.witness_if(was_resent, RESENT);
 
-        self.witness_if(journal.owners_since(Shard::of(key), visit.from).len() > 1, RACED);
+        self.world.witness_if(journal.owners_since(Shard::of(key), visit.from).len() > 1, RACED);
     }
 
     /// Records the coverage conditions met by a `query` that exchanged these messages.
@@ -121,8 +122,8 @@ impl Sharded {
         let has_read = contacts
             .iter()
             .any(|contact| contact.kind == MessageKind::Reply && contact.group.is_none());
-        self.witness_if(has_read, STORED);
-        self.witness_if(
+        self.world.witness_if(has_read, STORED);
+        self.world.witness_if(
             journal.proposals_for(config.num).any(|proposal| proposal.config != *config),
             RIVALS,
         );
@@ -138,12 +139,6 @@ impl Sharded {
                     .iter()
                     .any(|contact| contact.group == Some(restart.group) && contact.at < restart.at)
         });
-        self.witness_if(has_waited, WAITED);
-    }
-
-    pub(crate) fn witness_if(&self, has_happened: bool, premise: Premise) {
-        if has_happened {
-            self.world.witness(premise);
-        }
+        self.world.witness_if(has_waited, WAITED);
     }
 }

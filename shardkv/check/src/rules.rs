@@ -56,10 +56,10 @@ impl Sharded {
             }
             let written = journal.sightings.get(key).and_then(|sightings| sightings.first());
             let writer = written.and_then(|sighting| journal.answered_by(&sighting.visit));
-            self.witness_if(writer.is_some_and(|group| group != answerer), MOVED);
+            self.world.witness_if(writer.is_some_and(|group| group != answerer), MOVED);
         }
 
-        self.witness_if(previous.is_some_and(|group| group != answerer), FOLLOWED);
+        self.world.witness_if(previous.is_some_and(|group| group != answerer), FOLLOWED);
         self.witness_answer(&journal, visit, answerer);
         repliers
     }

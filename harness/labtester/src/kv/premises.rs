@@ -107,9 +107,7 @@ impl KvCluster {
             (SNAPSHOT_RENEWED, self.servers().any(|server| self.persister(server).snapshots() > 1)),
         ];
         for (premise, has_happened) in shown {
-            if has_happened {
-                self.world().witness(premise);
-            }
+            self.world().witness_if(has_happened, premise);
         }
     }
 }

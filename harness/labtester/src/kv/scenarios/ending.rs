@@ -56,9 +56,7 @@ impl KvCluster {
         for key in keys {
             reader.get(key);
         }
-        if self.is_majority(&renewed) {
-            self.world().witness(SNAPSHOT_RESTORED);
-        }
+        self.world().witness_if(self.is_majority(&renewed), SNAPSHOT_RESTORED);
     }
 
     /// Fills the logs by overwriting one key, so that earlier operations survive only in snapshots. Returns the servers

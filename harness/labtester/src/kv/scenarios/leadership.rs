@@ -231,9 +231,7 @@ impl KvCluster {
             event::after(AROUND * 2, move || node.resume());
         }
         self.sleep(AROUND * 3);
-        if delay.0.lock().take().is_none() {
-            self.world().witness(SERVICE_HELD_UP);
-        }
+        self.world().witness_if(delay.0.lock().take().is_none(), SERVICE_HELD_UP);
         self.serve_all(puts);
     }
 
@@ -379,13 +377,8 @@ impl KvCluster {
         operation: impl FnOnce(&mut Client) + Send + 'static,
     ) -> Begun<()> {
         let begun = client.begin(operation);
-        if self.await_requests(
-            "a request reaches a server that must refuse it",
-            server,
-            [begun.client()],
-        ) {
-            self.world().witness(premise);
-        }
+        let moment = "a request reaches a server that must refuse it";
+        self.world().witness_if(self.await_requests(moment, server, [begun.client()]), premise);
         begun
     }
 

@@ -49,9 +49,7 @@ impl KvCluster {
             });
             if has_led_again {
                 poll(STEP, HANDLING, || waiting.last().is_some_and(Begun::has_ended));
-                if waiting.last().is_some_and(Begun::has_ended) {
-                    self.world().witness(LEADS_AGAIN);
-                }
+                self.world().witness_if(waiting.last().is_some_and(Begun::has_ended), LEADS_AGAIN);
             }
             self.serve_all(waiting);
         }

@@ -53,9 +53,7 @@ impl KvCluster {
         let Some(Held { key, append, replies }) = held else { return };
 
         self.answer(append);
-        if *replies.lock() == Replies::ArriveAgain {
-            self.world().witness(WRITE_IS_RETRIED);
-        }
+        self.world().witness_if(*replies.lock() == Replies::ArriveAgain, WRITE_IS_RETRIED);
         // Check linearizability now, before `PIECE` is appended again below. Once two appends have the same value, a
         // report can no longer tell which append was executed twice.
         if reader.get(&key).contains(PIECE) {

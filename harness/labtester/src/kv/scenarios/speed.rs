@@ -213,9 +213,7 @@ impl KvCluster {
         self.sleep(Duration::from_secs(1));
         let requests = sent() - before;
         self.expect_under_way(&get, "a get");
-        if sent() > 0 {
-            self.world().witness(ASKED_WITHOUT_A_LEADER);
-        }
+        self.world().witness_if(sent() > 0, ASKED_WITHOUT_A_LEADER);
         self.expect_at_most(
             Resource::Requests,
             "requests without a leader",
