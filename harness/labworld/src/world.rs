@@ -1,6 +1,7 @@
 //! The state that all servers and clients in a run share: the network, random streams, counters and recording.
 
 use std::any::Any;
+use std::mem::DropGuard;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -139,20 +140,14 @@ impl World {
 
     /// Runs a scenario, followed by the callbacks registered with [`at_end`](Self::at_end).
     pub fn play(&self, scenario: impl FnOnce(&World)) {
-        /// A guard that drops the world's callbacks, even if the scenario fails. The callbacks hold references to the
-        /// world, so keeping them would leak it through a reference cycle.
-        struct Cleanup<'a>(&'a Shared);
-
-        impl Drop for Cleanup<'_> {
-            fn drop(&mut self) {
-                self.0.note_exclusions();
-                let endings = std::mem::take(&mut *self.0.endings.lock());
-                drop(endings);
-                self.0.clients.forget_checks();
-            }
-        }
-
-        let _cleanup = Cleanup(&self.shared);
+        // A guard that drops the world's callbacks, even if the scenario fails. The callbacks hold references to the
+        // world, so keeping them would leak it through a reference cycle.
+        let _cleanup = DropGuard::new(&self.shared, |shared| {
+            shared.note_exclusions();
+            let endings = std::mem::take(&mut *shared.endings.lock());
+            drop(endings);
+            shared.clients.forget_checks();
+        });
         scenario(self);
         let endings = std::mem::take(&mut *self.shared.endings.lock());
         for ending in endings {

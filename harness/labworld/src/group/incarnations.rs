@@ -2,7 +2,7 @@
 //! incarnation at a time.
 
 use std::any::Any;
-use std::mem;
+use std::mem::{self, DropGuard};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -50,11 +50,11 @@ impl Incarnations {
 
     /// Waits until no other task is crashing or starting this server, and excludes other tasks until the returned guard
     /// is dropped.
-    fn change(&self, server: ServerId) -> Change<'_> {
+    fn change(&self, server: ServerId) -> impl Drop {
         while self.changing.set(server, true) {
             time::sleep(TURN);
         }
-        Change { incarnations: self, server }
+        DropGuard::new(&self.changing, move |changing| _ = changing.set(server, false))
     }
 
     /// Records that a new incarnation starts on this node. The previous incarnation must have ended.
@@ -90,18 +90,6 @@ impl Drop for Shared {
     fn drop(&mut self) {
         let (servers, crashed) = (self.servers.get_mut(), self.incarnations.crashed.get_mut());
         drop_after_test((mem::take(servers), mem::take(crashed)));
-    }
-}
-
-/// A guard that grants the exclusive right to crash or start one server.
-struct Change<'a> {
-    incarnations: &'a Incarnations,
-    server: ServerId,
-}
-
-impl Drop for Change<'_> {
-    fn drop(&mut self) {
-        self.incarnations.changing.set(self.server, false);
     }
 }
 
