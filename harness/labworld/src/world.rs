@@ -130,7 +130,7 @@ impl World {
             observers: Arc::default(),
             servers: Mutex::default(),
             disks: Mutex::default(),
-            clients: Clients::new(),
+            clients: Clients::default(),
             is_strict_at_saves: AtomicBool::new(false),
             endings: Mutex::default(),
             singletons: Mutex::default(),

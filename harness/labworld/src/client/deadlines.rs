@@ -59,8 +59,8 @@ pub(super) struct Overdue {
     pub(super) is_confined: bool,
 }
 
-impl Deadlines {
-    pub(super) fn new() -> Deadlines {
+impl Default for Deadlines {
+    fn default() -> Deadlines {
         Deadlines {
             calm: Some(Instant::now()),
             limit: PATIENCE,
@@ -70,7 +70,9 @@ impl Deadlines {
             hint: "",
         }
     }
+}
 
+impl Deadlines {
     pub(super) fn begin(&mut self, number: u64, operation: UnderWay) {
         self.under_way.insert(number, operation);
     }

@@ -25,6 +25,7 @@ use crate::topic;
 use crate::world::World;
 
 /// The state of all clients in a world.
+#[derive(Default)]
 pub(crate) struct Clients {
     nodes: Mutex<Vec<Node>>,
     disconnected: Mutex<BTreeSet<Arc<str>>>,
@@ -34,15 +35,6 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    pub(crate) fn new() -> Clients {
-        Clients {
-            nodes: Mutex::default(),
-            disconnected: Mutex::default(),
-            deadlines: Mutex::new(Deadlines::new()),
-            checks: Mutex::default(),
-        }
-    }
-
     pub(crate) fn forget_checks(&self) {
         let checks = std::mem::take(&mut *self.checks.lock());
         drop(checks);

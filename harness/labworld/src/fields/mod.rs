@@ -50,6 +50,7 @@ pub trait Source: Send {
 /// Collects the changes of all servers' fields in one run.
 pub struct Sampler(Mutex<Samples>);
 
+#[derive(Default)]
 struct Samples {
     blamed: Option<Stop>,
     /// Whether the run has come within [`FOCUS`] of the blamed step.
@@ -71,14 +72,10 @@ impl Sampler {
         let steps = i64::try_from(steps).unwrap_or(i64::MAX).max(1);
         Sampler(Mutex::new(Samples {
             blamed,
-            is_in_focus: false,
             bytes_per_step: BYTES_PER_STEP.min(BYTES_PER_RUN / steps),
             blamed_credit: CREDIT,
             others_credit: CREDIT,
-            now: 0,
-            running: Vec::new(),
-            past: Vec::new(),
-            is_broken: false,
+            ..Samples::default()
         }))
     }
 

@@ -29,12 +29,6 @@ pub struct Recording {
     pub(crate) last_additions: Mutex<Vec<Addition>>,
 }
 
-impl Default for Recording {
-    fn default() -> Recording {
-        Recording::after(0)
-    }
-}
-
 impl Recording {
     /// Creates a recording that starts in full only after `steps` steps. Messages and frequent server events, such as
     /// saves, are omitted until then.

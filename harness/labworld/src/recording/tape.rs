@@ -19,6 +19,7 @@ use crate::group::{Group, Monitor};
 #[derive(Clone)]
 pub struct Tape(Arc<Shared>);
 
+#[derive(Default)]
 struct Shared {
     group: String,
     window: Arc<Window>,
@@ -32,15 +33,8 @@ struct Shared {
 
 impl Tape {
     pub(super) fn new(group: &str, window: Arc<Window>) -> Tape {
-        Tape(Arc::new(Shared {
-            group: group.to_owned(),
-            window,
-            run: Mutex::new(Run { version: Run::VERSION, ..Run::default() }),
-            calls: Mutex::default(),
-            nodes: Mutex::default(),
-            last_looks: Mutex::default(),
-            additions: Mutex::default(),
-        }))
+        let run = Mutex::new(Run { version: Run::VERSION, ..Run::default() });
+        Tape(Arc::new(Shared { group: group.to_owned(), window, run, ..Shared::default() }))
     }
 
     pub(super) fn window(&self) -> &Arc<Window> {

@@ -10,6 +10,7 @@ use labrt::sim;
 const LOOP_EVENTS: u64 = 10_000;
 
 /// The part of a run that is recorded in full. All tapes of a recording share it.
+#[derive(Default)]
 pub(super) struct Window {
     pub(super) first_step: u64,
     /// When a loop that never waits ends the run. After its first few stalls, virtual time stands still in such a loop.
@@ -19,7 +20,7 @@ pub(super) struct Window {
 
 impl Window {
     pub(super) fn after(first_step: u64) -> Window {
-        Window { first_step, loop_at: OnceLock::new(), loop_events: AtomicU64::new(0) }
+        Window { first_step, ..Window::default() }
     }
 
     pub(super) fn bound(&self, at: Micros) {
