@@ -278,7 +278,7 @@ impl Cluster {
                         && from == Some(follower)
                         && !cluster.following().is_repeat(event.call) =>
                 {
-                    shared.lock().on_vote_requested(event.at);
+                    shared.lock().campaigned_at.get_or_insert(event.at);
                 }
                 _ => {}
             }
@@ -289,9 +289,8 @@ impl Cluster {
             [follower, leader].map(|server| self.look(server).map(|(term, _)| term));
         self.sleep(length);
 
-        let early_campaign = watch.lock().early_campaign.filter(|_| own <= leaders);
-        if let Some(EarlyCampaign { answered_at, campaigned_at }) = early_campaign {
-            let [heard, when] = [answered_at, campaigned_at].map(at);
+        let early_campaign = watch.lock().early_campaign().filter(|_| own <= leaders);
+        if let Some([heard, when]) = early_campaign.map(|times| times.map(at)) {
             Failure::liveness("a server started an election although it heard from its leader")
                 .servers([leader, follower])
                 .expected(format!(
@@ -314,28 +313,19 @@ impl Cluster {
 struct Watch {
     /// The times at which the follower replied to its leader.
     answered_at: Vec<Duration>,
-    has_campaigned: bool,
-    /// The follower's first election, if it began too soon after a reply to the leader.
-    early_campaign: Option<EarlyCampaign>,
-}
-
-#[derive(Clone, Copy)]
-struct EarlyCampaign {
-    answered_at: Duration,
-    campaigned_at: Duration,
+    /// When the follower began its first election. Only that one counts, since the follower is in a newer term than the
+    /// leader from then on.
+    campaigned_at: Option<Duration>,
 }
 
 impl Watch {
-    fn on_vote_requested(&mut self, now: Duration) {
-        // Only the first election counts, since the follower is in a newer term than the leader from then on.
-        if std::mem::replace(&mut self.has_campaigned, true) {
-            return;
-        }
-        // Look for a reply to the leader shortly before this election. Ignore replies within the `DECIDED` grace
-        // period, because the follower may already have decided on the election when it sent them.
-        let forbids = |at: &&Duration| campaigns_too_soon(now.saturating_sub(**at), DECIDED);
-        if let Some(&answered_at) = self.answered_at.iter().find(forbids) {
-            self.early_campaign = Some(EarlyCampaign { answered_at, campaigned_at: now });
-        }
+    /// Returns the times of a reply to the leader and of the election, if the election began too soon after it.
+    fn early_campaign(&self) -> Option<[Duration; 2]> {
+        let campaigned_at = self.campaigned_at?;
+        // Ignore replies within the `DECIDED` grace period, because the follower may already have decided on the
+        // election when it sent them.
+        let forbids =
+            |at: &&Duration| campaigns_too_soon(campaigned_at.saturating_sub(**at), DECIDED);
+        Some([*self.answered_at.iter().find(forbids)?, campaigned_at])
     }
 }
