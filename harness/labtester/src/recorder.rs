@@ -4,7 +4,6 @@ use std::any::Any;
 use std::sync::Arc;
 
 use labgob::Bytes;
-use labrpc::Network;
 use labrt::node::Node;
 use labworld::Group;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
@@ -18,12 +17,8 @@ use crate::system::RaftServer;
 /// [`labrt::sim::observe`].
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Recorder: Send + Sync {
-    /// Records the messages on this network.
-    fn watch_network(&self, network: &Network) {}
     /// Records the messages from and to this group.
-    fn watch_group(&self, group: &Group) {
-        self.watch_network(group.world().network());
-    }
+    fn watch_group(&self, group: &Group) {}
     /// Records a method's purpose. This may be called slightly after the method's first use.
     fn purpose(&self, method: &'static str, purpose: Purpose) {}
     /// Records everything that this server saves, across all its incarnations.

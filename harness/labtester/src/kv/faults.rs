@@ -51,10 +51,10 @@ pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Dur
         start("sleeping client", Round::put_a_client_to_sleep);
     }
     if campaign.partitions {
-        start("partitions", Round::partition_servers);
+        start("partitions", |round, rng| round.driver.partitions(PARTITIONS, 1.0 / 3.0, rng));
     }
     if campaign.crashes && !campaign.as_in_go {
-        start("crashes", Round::crash_one_at_a_time);
+        start("crashes", |round, rng| round.driver.crashes(CRASHES, 0.5, rng));
         start("crashes after answers", Round::crash_after_answers);
     }
     time::sleep(length);
@@ -76,20 +76,12 @@ fn millis(rng: &mut Rng, from: u64, to: u64) -> Duration {
 }
 
 impl Round {
-    fn partition_servers(&self, rng: &mut Rng) {
-        self.driver.partitions(PARTITIONS, 1.0 / 3.0, rng);
-    }
-
     fn put_a_client_to_sleep(&self, rng: &mut Rng) {
         self.phase.sleep(millis(rng, 0, 2000));
         let sleeper = self.kv.recent_client(self.clients, rng);
         self.kv.world().pause_client(&sleeper);
         self.phase.sleep(millis(rng, 500, 2000));
         sleeper.resume();
-    }
-
-    fn crash_one_at_a_time(&self, rng: &mut Rng) {
-        self.driver.crashes(CRASHES, 0.5, rng);
     }
 
     fn crash_after_answers(&self, rng: &mut Rng) {

@@ -18,10 +18,9 @@ pub(super) fn find(
     history: &History,
     wanted: &dyn Fn(&Op) -> bool,
 ) -> Option<(String, &'static str)> {
-    let ops: Vec<&Op> = history.operations().iter().collect();
-    let mut keys = BTreeSet::new();
-    keys.extend(ops.iter().map(|op| &**op.op.key()));
-    let wrong = keys.into_iter().filter_map(|key| Key::of(key, &ops)?.first_anomaly(wanted));
+    let ops = history.operations();
+    let keys: BTreeSet<&str> = ops.iter().map(|op| &**op.op.key()).collect();
+    let wrong = keys.into_iter().filter_map(|key| Key::of(key, ops)?.first_anomaly(wanted));
     let (_, found, hint) = wrong.min_by_key(|(at, ..)| *at)?;
     Some((found, hint))
 }
@@ -56,10 +55,10 @@ struct Get<'a> {
 impl<'a> Key<'a> {
     /// Collects the operations on one key. Returns `None` if there could be more than one way to split a get's result
     /// into appended strings.
-    fn of(key: &str, ops: &[&'a Op]) -> Option<Key<'a>> {
+    fn of(key: &str, ops: &'a [Op]) -> Option<Key<'a>> {
         let (mut appends, mut puts, mut gets) = (BTreeMap::new(), Vec::new(), Vec::new());
         let (mut foreign, mut here) = (BTreeMap::new(), BTreeSet::new());
-        for &op in ops {
+        for op in ops {
             match &op.op {
                 KvOp::Append(of, piece) if **of == *key => {
                     here.insert(piece.as_str());

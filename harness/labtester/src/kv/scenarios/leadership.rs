@@ -186,16 +186,13 @@ impl KvCluster {
         let times = Arc::new(Mutex::new((None, None)));
         let (name, seen) = (client.name().to_owned(), Arc::clone(&times));
         self.network().observe(move |event| {
-            let mut times = seen.lock();
-            match event.kind {
-                NetEventKind::RequestDelivered if event.from == name && times.0.is_none() => {
-                    times.0 = Some(Instant::now());
-                }
-                NetEventKind::ReplySent if event.from == name && times.1.is_none() => {
-                    times.1 = Some(Instant::now());
-                }
-                _ => {}
-            }
+            let (came, left) = &mut *seen.lock();
+            let time = match event.kind {
+                NetEventKind::RequestDelivered if event.from == name => came,
+                NetEventKind::ReplySent if event.from == name => left,
+                _ => return,
+            };
+            time.get_or_insert_with(Instant::now);
         });
         self.disturb();
         let late_replies = self.answer_late(leader, LONGEST_KEPT * 2);

@@ -112,12 +112,7 @@ impl KvCluster {
         self.await_requests("requests wait in a minority", leader, puts.iter().map(Begun::client));
         self.sleep(ISOLATION);
         drop(mute);
-        self.heal();
-        self.settle();
-        for put in &puts {
-            put.reach(&self.all_but(&[]));
-        }
-        puts.into_iter().for_each(Begun::wait);
+        self.serve_all(puts);
 
         let mut client = self.client().unshrinkable();
         for n in (0..MOST_WRITES).take_while(|_| !is_tidy()) {
