@@ -22,15 +22,6 @@ pub struct Moment {
     pub time: Duration,
 }
 
-impl Moment {
-    /// Returns the moment of a new event, and increments the history's event counter, `events`.
-    pub(crate) fn next(events: &mut u64, time: Duration) -> Moment {
-        let place = *events;
-        *events += 1;
-        Moment { place, time }
-    }
-}
-
 /// A recorded operation on a key/value store.
 pub type Operation = model::Operation<KvOp, KvOutput>;
 

@@ -161,7 +161,7 @@ impl<Op, Output> Default for History<Op, Output> {
 impl<Op, Output> History<Op, Output> {
     /// Records that `client` calls `op`.
     pub fn call(&mut self, client: impl Into<Arc<str>>, time: Duration, op: Op) -> OpId {
-        let called = Moment::next(&mut self.events, time);
+        let called = self.next_moment(time);
         self.operations.push(Operation { client: client.into(), op, called, returned: None });
         OpId(self.operations.len() - 1)
     }
@@ -173,7 +173,7 @@ impl<Op, Output> History<Op, Output> {
     /// Panics if the operation has already returned.
     #[track_caller]
     pub fn returned(&mut self, id: OpId, time: Duration, output: Output) {
-        let at = Moment::next(&mut self.events, time);
+        let at = self.next_moment(time);
         let earlier = self.operations[id.0].returned.replace(Return { at, output });
         assert!(earlier.is_none(), "operation {} returned twice", id.0);
     }
@@ -196,6 +196,11 @@ impl<Op, Output> History<Op, Output> {
     /// Returns `true` if there are no operations.
     pub fn is_empty(&self) -> bool {
         self.operations.is_empty()
+    }
+
+    fn next_moment(&mut self, time: Duration) -> Moment {
+        self.events += 1;
+        Moment { place: self.events - 1, time }
     }
 }
 

@@ -23,46 +23,28 @@ pub fn check_model<M: Model>(
     budget: Budget,
 ) -> Verdict<M::State> {
     let mut keys: BTreeMap<&str, Vec<OpId>> = BTreeMap::new();
-    for (index, operation) in history.operations().iter().enumerate() {
-        keys.entry(model.key(&operation.op)).or_default().push(OpId(index));
+    for (id, operation) in history.with_ids() {
+        keys.entry(model.key(&operation.op)).or_default().push(id);
     }
 
     let mut orders = BTreeMap::new();
     let mut violations = Vec::new();
     let mut unknown = None;
     for (key, ids) in keys {
-        let key: Arc<str> = key.into();
-        match Search::new(model, history, ids).run(budget) {
-            Outcome::Order(order) => drop(orders.insert(key, order)),
-            Outcome::Stuck(dead_end) => violations.push((key, dead_end)),
-            Outcome::Exhausted(used_up) => {
-                unknown.get_or_insert(Verdict::Unknown { key, used_up });
-            }
+        match Search::new(model, history, key.into(), ids).run(budget) {
+            Verdict::Linearizable(order) => orders.extend(order),
+            Verdict::NotLinearizable(found) => violations.push(found),
+            verdict @ Verdict::Unknown { .. } => unknown = unknown.or(Some(verdict)),
         }
     }
 
-    match violations.into_iter().min_by_key(|(_, dead_end)| dead_end.place) {
-        Some((key, DeadEnd { operation, prefix, state, .. })) => {
-            Verdict::NotLinearizable(Counterexample { key, operation, prefix, state })
-        }
-        None => unknown.unwrap_or(Verdict::Linearizable(orders)),
-    }
+    let first = violations.into_iter().min_by_key(|found| return_place(&history[found.operation]));
+    first.map(Verdict::NotLinearizable).or(unknown).unwrap_or(Verdict::Linearizable(orders))
 }
 
-/// The result of searching for a linearization of one key's operations.
-enum Outcome<State> {
-    Order(Vec<OpId>),
-    Stuck(DeadEnd<State>),
-    Exhausted(&'static str),
-}
-
-/// An incomplete ordering of the operations (`prefix`) that the search could not extend to include `operation`.
-struct DeadEnd<State> {
-    operation: OpId,
-    /// The position in the history at which `operation` returned.
-    place: u64,
-    prefix: Vec<OpId>,
-    state: State,
+/// Returns the position in the history at which `operation` returned, or the highest number if it never did.
+fn return_place<Op, Output>(operation: &Operation<Op, Output>) -> u64 {
+    operation.returned().map_or(u64::MAX, |(at, _)| at.place)
 }
 
 /// An operation that can take effect next, and the state after it.
@@ -81,6 +63,7 @@ struct Choice<State> {
 struct Search<'a, M: Model> {
     model: &'a M,
     history: &'a History<M::Op, M::Output>,
+    key: Arc<str>,
     ids: Vec<OpId>,
     initial: M::State,
     /// The calls and returns of the operations that are not in `path` yet.
@@ -90,23 +73,27 @@ struct Search<'a, M: Model> {
     path: Vec<Choice<M::State>>,
     cache: Cache<M::State>,
     /// The dead end that got furthest into the history, or `None` if the search has not reached a dead end yet.
-    furthest: Option<DeadEnd<M::State>>,
+    furthest: Option<Counterexample<M::State>>,
     steps: u64,
 }
 
 impl<'a, M: Model> Search<'a, M> {
-    fn new(model: &'a M, history: &'a History<M::Op, M::Output>, ids: Vec<OpId>) -> Self {
+    fn new(
+        model: &'a M,
+        history: &'a History<M::Op, M::Output>,
+        key: Arc<str>,
+        ids: Vec<OpId>,
+    ) -> Self {
         let operations = || ids.iter().map(|&id| &history[id]);
-        let places = operations().map(|operation| {
-            let returned = operation.returned.as_ref().map(|returned| returned.at.place);
-            (operation.called.place, returned)
-        });
+        let places =
+            operations().map(|op| (op.called.place, op.returned().map(|(at, _)| at.place)));
         Self {
             list: List::new(in_order(places), ids.len()),
             placed: Placed::new(operations().map(|operation| operation.returned.is_none())),
             initial: model.initial(),
             model,
             history,
+            key,
             ids,
             path: Vec::new(),
             cache: Cache::default(),
@@ -115,26 +102,28 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    fn run(mut self, budget: Budget) -> Outcome<M::State> {
+    fn run(mut self, budget: Budget) -> Verdict<M::State> {
         while self.placed.missing() > 0 {
             let used =
                 Budget { steps: self.steps, work: self.cache.compared, bytes: self.cache.bytes };
             if let Some(used_up) = used.exhausted(budget) {
-                return Outcome::Exhausted(used_up);
+                return Verdict::Unknown { key: self.key, used_up };
             }
 
             let mut moves = self.moves();
             while !self.take_one_of(moves) {
                 self.note_dead_end();
                 let Some(Choice { taken, untried }) = self.path.pop() else {
-                    return Outcome::Stuck(self.furthest.expect("a dead end was just noted"));
+                    return Verdict::NotLinearizable(
+                        self.furthest.expect("a dead end was just noted"),
+                    );
                 };
                 self.list.restore(taken.item);
                 self.placed.flip(taken.item);
                 moves = untried;
             }
         }
-        Outcome::Order(self.order())
+        Verdict::Linearizable([(Arc::clone(&self.key), self.order())].into())
     }
 
     /// Returns the moves from the current position, with the most promising one last.
@@ -160,7 +149,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
         // Try operations in the order of their returns, which works for most histories. Operations that never returned
         // are tried last. The sort is reversed because moves are popped from the end.
-        moves.sort_by_key(|next| std::cmp::Reverse(self.return_place(next.item)));
+        moves.sort_by_key(|next| std::cmp::Reverse(return_place(self.operation(next.item))));
         moves
     }
 
@@ -183,10 +172,11 @@ impl<'a, M: Model> Search<'a, M> {
     /// Records that the search is at a dead end. Only the dead end that got furthest into the history is kept.
     fn note_dead_end(&mut self) {
         let event = self.list.first_return().expect("an operation that returned is missing");
-        if self.furthest.as_ref().is_none_or(|furthest| furthest.place < event.place) {
-            self.furthest = Some(DeadEnd {
+        let furthest = self.furthest.as_ref().map(|found| &self.history[found.operation]);
+        if furthest.map(return_place) < Some(event.place) {
+            self.furthest = Some(Counterexample {
+                key: Arc::clone(&self.key),
                 operation: self.ids[event.item],
-                place: event.place,
                 prefix: self.order(),
                 state: self.state().clone(),
             });
@@ -199,10 +189,6 @@ impl<'a, M: Model> Search<'a, M> {
 
     fn operation(&self, item: usize) -> &'a Operation<M::Op, M::Output> {
         &self.history[self.ids[item]]
-    }
-
-    fn return_place(&self, item: usize) -> u64 {
-        self.operation(item).returned.as_ref().map_or(u64::MAX, |returned| returned.at.place)
     }
 
     fn order(&self) -> Vec<OpId> {
