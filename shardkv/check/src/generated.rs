@@ -408,7 +408,7 @@ impl Scenario {
             return service.restart(group);
         }
         let old = service.isolate_leader(group);
-        change.job.iter().for_each(Job::resume);
+        change.job.resume();
         service.await_other_leader(group, old);
         service.heal(group);
     }

@@ -25,8 +25,8 @@ const OUTAGE: Duration = Duration::from_secs(35);
 #[must_use = "the change must be ended"]
 pub struct Interrupted {
     service: Sharded,
-    /// The paused controller's call. The methods that end the change take it, and leave `None`.
-    pub(crate) job: Option<Job>,
+    /// The paused controller's call.
+    pub(crate) job: Job,
     was_paused: bool,
     /// The target configuration of the change.
     pub new: Config,
@@ -56,15 +56,8 @@ impl Interrupted {
         if was_paused {
             service.world.count("a controller is interrupted");
         }
-        let service = service.clone();
-        Interrupted {
-            service,
-            job: Some(job),
-            was_paused,
-            new: new.clone(),
-            moves,
-            waiting: Vec::new(),
-        }
+        let (service, new) = (service.clone(), new.clone());
+        Interrupted { service, job, was_paused, new, moves, waiting: Vec::new() }
     }
 
     /// Returns `true` if the controller reached its pause point, and `false` if it returned first.
@@ -109,16 +102,15 @@ impl Interrupted {
     ///
     /// If another controller ran during the pause, the resumed controller may return without finishing the change. In
     /// that case, this starts a new controller to take over.
-    pub fn resume(mut self) {
-        let job = self.take_job();
-        let is_in_charge = self.service.is_in_charge(job.controller());
-        job.expect_return();
+    pub fn resume(self) {
+        let is_in_charge = self.service.is_in_charge(self.job.controller());
+        self.job.expect_return();
         if is_in_charge {
             self.service.expect_published(self.new.num, "its only proposer has returned");
         } else {
             self.service.take_over(&self.new, false);
         }
-        self.expect_waiting_served();
+        self.waiting.into_iter().for_each(Request::expect_end);
     }
 
     /// Kills the controller, and lets a new one take over.
@@ -131,14 +123,13 @@ impl Interrupted {
 
     /// Like [`kill_and_recover`](Self::kill_and_recover), with an outage of this length.
     pub(crate) fn kill_and_recover_after(
-        mut self,
+        self,
         outage: Duration,
         second_pause: Option<usize>,
         away: Option<GroupId>,
     ) {
-        let job = self.take_job();
-        let has_begun = job.has_called_a_group();
-        job.kill();
+        let has_begun = self.job.has_called_a_group();
+        self.job.kill();
         if second_pause.is_some() {
             let successor =
                 self.service.begin_recovery(&self.service.new_controller(), second_pause);
@@ -146,28 +137,17 @@ impl Interrupted {
             successor.kill();
         }
         self.service.take_over_despite(away, outage, &self.new, has_begun);
-        self.expect_waiting_served();
+        self.waiting.into_iter().for_each(Request::expect_end);
     }
 
     /// Lets a new controller take over while the old one stays paused, and returns the old controller's unfinished job.
     ///
     /// If the old controller had not yet saved its change in the store, the new one proposes `rival` instead. `rival`
     /// must have the same configuration number as the interrupted change.
-    pub fn supersede(mut self, rival: &Config) -> Job {
-        let job = self.take_job();
-        self.service.take_over(rival, job.has_called_a_group());
-        self.expect_waiting_served();
-        job
-    }
-
-    fn take_job(&mut self) -> Job {
-        self.job.take().expect("a change is ended once")
-    }
-
-    fn expect_waiting_served(self) {
-        for request in self.waiting {
-            request.expect_end();
-        }
+    pub fn supersede(self, rival: &Config) -> Job {
+        self.service.take_over(rival, self.job.has_called_a_group());
+        self.waiting.into_iter().for_each(Request::expect_end);
+        self.job
     }
 }
 
