@@ -43,10 +43,7 @@ impl Request {
     pub fn give_a_chance(&self) {
         let millis = if self.service.world.is_reliable() { 20 } else { 300 };
         let (began, client) = (self.began, self.task.client().name());
-        let has_asked = || {
-            let journal = self.service.journal.lock();
-            journal.contacts_since(client, began).iter().any(|contact| contact.group.is_some())
-        };
+        let has_asked = || self.service.journal.lock().has_called_a_group(client, began);
         let has_asked = wait_until(Duration::from_secs(1), || self.has_ended() || has_asked());
         self.service.world.count_moment("a clerk calls a group during a move", has_asked);
         wait_until(Duration::from_millis(millis), || self.has_ended());

@@ -241,6 +241,11 @@ impl Journal {
         &all[all.partition_point(|contact| contact.at < since)..]
     }
 
+    /// Returns `true` if `client` has exchanged a message with a group, rather than only the store, since that time.
+    pub(crate) fn has_called_a_group(&self, client: &str, since: Duration) -> bool {
+        self.contacts_since(client, since).iter().any(|contact| contact.group.is_some())
+    }
+
     /// Returns the last group that replied during an operation.
     pub(crate) fn answered_by(&self, visit: &Visit) -> Option<GroupId> {
         let contacts = self.contacts_since(&visit.client, visit.from).iter().rev();

@@ -101,9 +101,7 @@ impl Sharded {
         let began = sim::elapsed();
         let task = client.begin(move || constructor(dialer, service.store_clerk(&own)));
         if !wait_until(PATIENCE, || task.has_ended()) {
-            let name = client.name();
-            let failure = explain::stuck_constructor(name, what, began);
-            self.world.fail(failure);
+            self.world.fail(explain::stuck_constructor(client.name(), what, began));
         }
         task.wait()
     }
@@ -180,8 +178,7 @@ impl Sharded {
         let began = sim::elapsed();
         let task = client.begin(move || method(&*controller));
         if !wait_until(PATIENCE, || task.has_ended()) {
-            let failure = explain::stuck_in_store(client.name(), what, began);
-            self.world.fail(failure);
+            self.world.fail(explain::stuck_in_store(client.name(), what, began));
         }
         task.wait()
     }
@@ -201,8 +198,7 @@ impl Job {
     /// Returns `true` if the controller has sent a request to a group during this call.
     pub fn has_called_a_group(&self) -> bool {
         let journal = self.service.journal.lock();
-        let contacts = journal.contacts_since(self.controller(), journal.turns[self.turn].from);
-        contacts.iter().any(|contact| contact.group.is_some())
+        journal.has_called_a_group(self.controller(), journal.turns[self.turn].from)
     }
 
     /// Waits until the controller has sent a request to a group, or has returned.

@@ -51,8 +51,7 @@ impl WatchedStore {
         self.holds.pass(&self.controller, is_put, || {
             let journal = self.journal.lock();
             let turn = journal.turn_of(&self.controller, sim::elapsed());
-            let contacts = turn.map(|turn| journal.contacts_since(&self.controller, turn.from));
-            contacts.into_iter().flatten().any(|contact| contact.group.is_some())
+            turn.is_some_and(|turn| journal.has_called_a_group(&self.controller, turn.from))
         });
     }
 

@@ -95,11 +95,7 @@ pub(crate) fn stuck_controller(journal: &Journal, turn: usize, limit: Duration) 
             span(limit)
         ))
         .observed(format!(
-            "{} called {} {}, and had not returned {}.\nThe tester {state} seen {num} published.",
-            turn.controller,
-            turn.what,
-            at(turn.from),
-            at(sim::elapsed()),
+            "{}\nThe tester {state} seen {num} published.", unreturned(&turn.controller, &turn.what, turn.from)
         ))
         .hint(hint)
 }
@@ -108,11 +104,7 @@ pub(crate) fn stuck_controller(journal: &Journal, turn: usize, limit: Duration) 
 pub(crate) fn stuck_in_store(controller: &str, what: &str, began: Duration) -> Failure {
     Failure::liveness("a controller gets no result from the store")
         .expected("init_config and query need only the store, and return even if no group is up")
-        .observed(format!(
-            "{controller} called {what} {}, and had not returned {}.",
-            at(began),
-            at(sim::elapsed()),
-        ))
+        .observed(unreturned(controller, what, began))
         .about(controller)
 }
 
@@ -120,10 +112,10 @@ pub(crate) fn stuck_in_store(controller: &str, what: &str, began: Duration) -> F
 pub(crate) fn stuck_constructor(client: &str, what: &str, began: Duration) -> Failure {
     Failure::liveness("a constructor does not return")
         .expected(format!("{what} returns if the store is up"))
-        .observed(format!(
-            "{client} called {what} {}, and had not returned {}.",
-            at(began),
-            at(sim::elapsed()),
-        ))
+        .observed(unreturned(client, what, began))
         .hint("what it waits for: the first controller is created while the store is still empty")
+}
+
+fn unreturned(client: &str, what: &str, began: Duration) -> String {
+    format!("{client} called {what} {}, and had not returned {}.", at(began), at(sim::elapsed()))
 }
