@@ -227,11 +227,7 @@ pub(crate) fn is_yes(word: &str) -> Option<bool> {
         "refus reject fail conflict mismatch stale deni old inconsisten behind retry rewind";
     let word = plain(word);
     let begins = |stems: &str| stems.split(' ').any(|stem| word.starts_with(stem));
-    match (begins(YES), begins(NO) || word == "no") {
-        (true, _) => Some(true),
-        (false, true) => Some(false),
-        (false, false) => None,
-    }
+    (begins(YES) || begins(NO) || word == "no").then(|| begins(YES))
 }
 
 /// Turns a truncated message into valid JSON by dropping its last, incomplete field.

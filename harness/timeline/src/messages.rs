@@ -253,3 +253,11 @@ pub(crate) fn running_since(events: &[Event], server: ServerId) -> Option<Micros
         _ => None,
     })?
 }
+
+/// Returns the index of the command or snapshot that `event` delivers to a service, if it delivers one.
+pub(crate) fn delivered_index(event: &Event) -> Option<u64> {
+    match event.what {
+        EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => Some(index),
+        _ => None,
+    }
+}

@@ -12,7 +12,7 @@ use labrecord::Verdict;
 use labrecord::model::{Elected, Event, EventKind, FailureReport, Resource, Role, seconds};
 
 use crate::fields::{Fields, Method};
-use crate::messages::exchanges;
+use crate::messages::{delivered_index, exchanges};
 use crate::replay::{Replay, State};
 use crate::stored::StoppedTask;
 
@@ -412,13 +412,7 @@ impl Tagger<'_, '_> {
                 matches!(event.what, EventKind::Saved { same: false, snapshot: 1.., .. })
                     && handling.contains(&event.at)
             });
-            let applied =
-                own.filter(|event| event.at < arrived).rev().find_map(|event| match event.what {
-                    EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
-                        Some(index)
-                    }
-                    _ => None,
-                });
+            let applied = own.filter(|event| event.at < arrived).rev().find_map(delivered_index);
             let ahead = applied.filter(|index| {
                 is_saved && sent.request.snapshot.is_some_and(|end| end.0 < *index)
             });

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raftapi::{LogIndex, ServerId, Term};
 
-use crate::messages::{Exchange, exchanges, has_service, majority, running_since};
+use crate::messages::{Exchange, delivered_index, exchanges, has_service, majority, running_since};
 use crate::model::{Event, EventKind, Micros, Run};
 use crate::replay::{Replay, State};
 
@@ -134,21 +134,15 @@ impl<'a> Evidence<'a> {
 
     /// Returns the highest index that this server has delivered to its service since it last started, if known.
     pub(super) fn applied(&self, server: ServerId) -> Option<LogIndex> {
-        let delivered = |event: &Event| match event.what {
-            EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
-                Some(LogIndex(index))
-            }
-            _ => None,
-        };
-        let is_recorded =
-            !has_service(self.run) || self.events.iter().any(|event| delivered(event).is_some());
+        let is_recorded = !has_service(self.run)
+            || self.events.iter().any(|event| delivered_index(event).is_some());
         let saved = |event: &Event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. });
         let since_start =
             self.events_of(server).rev().take_while(|event| event.what != EventKind::Started);
         // If the server has delivered nothing since it started, its applied index is 0. The exception is a server that
         // has saved a snapshot. Its service reads the snapshot directly after a restart, so the index is unknown.
         let nothing = (is_recorded && !self.events_of(server).any(saved)).then_some(LogIndex(0));
-        since_start.filter_map(delivered).max().or(nothing)
+        since_start.filter_map(delivered_index).max().map(LogIndex).or(nothing)
     }
 
     /// Returns the last index that this server's newest snapshot covers. This considers both the snapshots that the

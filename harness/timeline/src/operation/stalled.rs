@@ -6,7 +6,7 @@ use labrecord::model::{EventKind, Micros, Role};
 
 use super::suspect;
 use super::trail::Trail;
-use crate::messages::exchanges;
+use crate::messages::{delivered_index, exchanges};
 
 /// A commit takes at most this long, and any timeout is longer.
 const ROUND_TRIP: Micros = 80_000;
@@ -159,13 +159,10 @@ fn last_served(trail: &Trail<'_>, server: usize) -> Micros {
 /// Says so if a service has not received entries that its own Raft had committed by the time `overdue`. Returns when it
 /// received its last message.
 fn say_backlog(trail: &mut Trail<'_>, server: usize, overdue: Micros) -> Option<Micros> {
-    let (at, received) = trail.events(server).rev().find_map(|event| match event.what {
-        EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
-            Some((event.at, Some(index)))
-        }
-        EventKind::Started => Some((event.at, None)),
-        _ => None,
-    })?;
+    let last = trail
+        .events(server)
+        .rfind(|event| event.what == EventKind::Started || delivered_index(event).is_some())?;
+    let (at, received) = (last.at, delivered_index(last));
     let sent = exchanges(trail.group.run, overdue)
         .into_iter()
         .filter(|call| call.from.0 == server && call.sent > at);

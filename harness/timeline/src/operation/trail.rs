@@ -215,11 +215,8 @@ impl<'a> Trail<'a> {
             for call in
                 exchanges(self.group.run, until).iter().filter(|call| call.from.0 == first.server)
             {
-                let entries = call.request.prev.zip(call.request.entries.as_ref());
                 let end = &mut ends[usize::from(period.contains(&call.sent))];
-                *end = entries
-                    .map(|((prev, _), terms)| prev.saturating_add(terms.len() as u64))
-                    .max(*end);
+                *end = call.request.end().max(*end);
             }
             ends[0].is_some() && ends[0] < ends[1]
         };
