@@ -60,6 +60,12 @@ impl ExtCluster {
         self.lose_messages_on(links.collect())
     }
 
+    /// Cuts the links between `server` and every other server, like [`cut_between`](Self::cut_between).
+    pub(crate) fn cut_off(&self, server: ServerId) -> LinkConditions {
+        let pairs = self.all_but(&[server]).into_iter().map(|other| (server, other));
+        self.cut_between(&pairs.collect::<Vec<_>>())
+    }
+
     /// Holds back the messages on every link for which `is_held(from, to)` returns `true`.
     ///
     /// Ending this fault does not deliver the messages that it has already held back. They stay delayed, even after all

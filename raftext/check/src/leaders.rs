@@ -106,11 +106,6 @@ impl ExtCluster {
 
     /// Checks that a server is still the leader of `term`. The failure report prints `situation` after the word
     /// "while".
-    pub(crate) fn expect_still_leads(&self, leader: ServerId, term: Term, situation: &str) {
-        self.expect_to_lead(leader, term, situation, "");
-    }
-
-    /// Like [`expect_still_leads`](Self::expect_still_leads), with a [hint](Failure::hint).
     pub(crate) fn expect_to_lead(&self, leader: ServerId, term: Term, situation: &str, hint: &str) {
         if self.look(leader) == Some((term, true)) {
             return;

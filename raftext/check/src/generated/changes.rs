@@ -48,14 +48,14 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
             cluster.begin_read(leader);
         }
         cluster.expect_change_to(&voters, &learners);
-        cluster.expect_still_leads(leader, term, &situation);
+        cluster.expect_to_lead(leader, term, &situation, "");
     }
     cluster.expect_read_succeeds(leader, "a majority of the voters is connected");
 
     cluster.set_conditions(Conditions::reliable());
     cluster.connect_each(&away);
     cluster.sleep(if away.is_empty() { HEARTBEAT } else { TIMEOUT });
-    cluster.expect_still_leads(leader, term, "all servers are connected after changes");
+    cluster.expect_to_lead(leader, term, "all servers are connected after changes", "");
 }
 
 /// Picks the voters for the next configuration, such that the `present` servers can complete the change on their own.

@@ -52,9 +52,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         last = target;
     }
 
-    let links: Vec<_> =
-        cluster.all_but(&[leader]).into_iter().map(|follower| (leader, follower)).collect();
-    let cut = cluster.cut_between(&links);
+    let cut = cluster.cut_off(leader);
     cluster.release(|_| true);
     if part >= Part::Reads {
         cluster.write_behind(leader);
@@ -81,10 +79,7 @@ fn begin(
             cluster.crash(target);
             (None, "is down")
         }
-        Isolation => {
-            let links = cluster.all_but(&[target]).into_iter().map(|other| (target, other));
-            (Some(cluster.cut_between(&links.collect::<Vec<_>>())), "is isolated")
-        }
+        Isolation => (Some(cluster.cut_off(target)), "is isolated"),
         LostRequests => (Some(cluster.lose_requests_to(target)), "gets no requests"),
         LateMessages => {
             let late = DelayRange { min: LATEST, max: LATEST };

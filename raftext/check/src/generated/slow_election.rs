@@ -68,10 +68,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
 
     let outcast = first
         .filter(|server| stage == Candidacy && cluster.is_majority(&cluster.all_but(&[*server])));
-    let _cut = outcast.map(|outcast| {
-        let others = cluster.all_but(&[outcast]).into_iter();
-        cluster.cut_between(&others.map(|other| (outcast, other)).collect::<Vec<_>>())
-    });
+    let _cut = outcast.map(|outcast| cluster.cut_off(outcast));
     if stage == Vacancy || stage == Victory && rng.random_bool(0.3) {
         cluster.release(|_| rng.random_bool(0.7));
     }
