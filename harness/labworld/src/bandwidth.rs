@@ -46,10 +46,7 @@ impl Group {
     ) -> BandwidthLimit {
         let (sender, receiver) = (self.name_of(from), self.name_of(to));
         let what = format!("limit the link from {sender} to {receiver} to {bandwidth}");
-        let happens = self.world().choices().fault(Verb::Conditions, || what.clone());
-        if happens {
-            tracing::info!(target: topic::FAULT, "{what}");
-        }
+        let happens = self.world().injects(Verb::Conditions, &what);
         let limit = BandwidthLimit { group: self.clone(), from, to, what: happens.then_some(what) };
         limit.set(Some(if happens { bandwidth } else { Bandwidth::UNLIMITED }));
         limit

@@ -50,10 +50,9 @@ impl FaultInjector {
                 1 => ("cannot send", others.map(|other| (victim, other)).collect()),
                 _ => ("cannot send to one server", vec![(victim, other)]),
             };
-            if !self.cluster.choices().fault(Verb::OneWay, || format!("{victim} {what}")) {
+            if !self.cluster.world().injects(Verb::OneWay, &format!("{victim} {what}")) {
                 return None;
             }
-            tracing::info!(target: topic::FAULT, "{victim} {what}");
             let dead = Conditions {
                 request_loss: 1.0,
                 reply_loss: 1.0,
