@@ -140,9 +140,8 @@ impl Session<'_> {
         loop {
             let mut rest = self.connection.buffer();
             let size = rest.len();
-            let has_arrived = |_: &mut &[u8], bytes| {
-                if bytes <= size { Ok(()) } else { Err(ErrorKind::UnexpectedEof.into()) }
-            };
+            let has_arrived =
+                |_: &mut &[u8], bytes| (bytes <= size).ok_or(ErrorKind::UnexpectedEof.into());
             // Leave an incomplete or malformed command in the buffer. The session will read it again after answering
             // the earlier commands.
             let Ok(request) = resp::read_command(&mut rest, MAX_COMMAND, has_arrived) else {

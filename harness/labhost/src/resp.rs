@@ -182,7 +182,7 @@ pub(crate) fn to_bytes(text: String) -> Vec<u8> {
 pub fn call(connection: &mut Connection, command: &[&str]) -> io::Result<String> {
     connection.get_mut().send(&encode_command(command))?;
     match read_reply(connection)? {
-        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Ok(bytes) => Ok(String::from_utf8_lossy_owned(bytes)),
         Err(refusal) => Err(invalid(format!("-{refusal}"))),
     }
 }

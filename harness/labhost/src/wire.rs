@@ -279,9 +279,7 @@ impl Peer {
         match answered {
             Ok(answered) if answered == number => {}
             Ok(gate::REFUSED) if self.is_client => {
-                return Err(io::Error::other(gate::Refused(
-                    String::from_utf8_lossy(&reply).into(),
-                )));
+                return Err(io::Error::other(gate::Refused(String::from_utf8_lossy_owned(reply))));
             }
             Ok(_) => return Err(invalid("received a reply to a different call")),
             Err(error) if error.kind() == ErrorKind::WouldBlock => {

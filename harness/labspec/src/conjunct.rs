@@ -102,6 +102,6 @@ impl Conjunct {
     }
 
     pub(crate) fn requires(self, condition: bool) -> Enabled {
-        if condition { Ok(()) } else { Err(self) }
+        condition.ok_or(self)
     }
 }

@@ -105,8 +105,8 @@ impl Cluster {
                 Some((term, leader, since)) => {
                     let before =
                         self.checker().ask(|history| history.elections.led_before(leader, term));
-                    let again = before
-                        .map_or(String::new(), |before| format!("; it had led {before} before"));
+                    let again =
+                        before.map_or_default(|before| format!("; it had led {before} before"));
                     format!(
                         "{leader} became leader of {term} {}, and sent no heartbeat for {}{again}",
                         at(since),

@@ -262,7 +262,7 @@ fn is_own_term(name: &str) -> bool {
 }
 
 fn is_server(name: &str) -> bool {
-    let name = name.strip_suffix("id").unwrap_or(name);
+    let name = name.trim_suffix("id");
     name.is_empty() || SERVER.contains(&name)
 }
 

@@ -244,7 +244,7 @@ impl KvClient {
         let last = history.operations().iter().rfind(|op| *op.client == *self.client.name());
         let failure = Failure::safety(title)
             .expected(format!("the result is {expected}"))
-            .observed(last.map_or_else(String::new, describe));
+            .observed(last.map_or_default(describe));
         // The expected result may depend on the scenario's faults: `Maybe`, for example, needs a lost message.
         self.clients.world.fail_given_the_faults(failure);
     }

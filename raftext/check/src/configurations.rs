@@ -268,7 +268,7 @@ impl Configurations {
         });
         let earlier =
             self.requests().rfind(|request| is_explained(server, old, new, &[&request.change]));
-        let earlier = earlier.map_or(String::new(), |request| {
+        let earlier = earlier.map_or_default(|request| {
             let change = describe(&request.change);
             format!(
                 ". In another term, {} had agreed to {change} {}",

@@ -147,7 +147,7 @@ fn rust_name(token: &str) -> Option<&str> {
     if token == "null" {
         return Some("None");
     }
-    let name = token.strip_prefix('"')?.strip_suffix('"')?;
+    let name = token.strip_circumfix('"', '"')?;
     let is_camel_case = name.len() > 1
         && name.starts_with(char::is_uppercase)
         && name.chars().all(char::is_alphabetic);

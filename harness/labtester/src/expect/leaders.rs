@@ -207,7 +207,7 @@ impl Cluster {
         let (leaders, connected) = sim::observe(leaders).unwrap_or_default();
         let last =
             leaders.iter().rfind(|(_, who, since)| *since > began && connected.contains(who));
-        last.map_or_else(String::new, |(term, who, since)| {
+        last.map_or_default(|(term, who, since)| {
             format!("; {who} did lead {term} {}, but did not stay leader", at(*since))
         })
     }

@@ -122,7 +122,7 @@ fn returned_at(op: &Operation) -> Option<Duration> {
 
 /// Returns `true` if any operation returned after the next one was called. `operations` must be in call order.
 fn overlap(operations: &[&Operation]) -> bool {
-    operations.windows(2).any(|pair| returned_at(pair[0]) > Some(pair[1].called.time))
+    operations.array_windows().any(|[op, next]| returned_at(op) > Some(next.called.time))
 }
 
 /// Returns each server that was the newest leader when some operation returned. `leaders` must be sorted by term.

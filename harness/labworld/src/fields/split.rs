@@ -70,8 +70,7 @@ pub(super) fn contains(outer: &str, inner: &str) -> bool {
 fn split<'a>(path: &str, text: &'a str, depth: usize, fields: &mut Vec<Part<'a>>) {
     let end_of_name = text.find(|c: char| !c.is_alphanumeric() && c != '_');
     let (kind, rest) = text.split_at(end_of_name.unwrap_or(text.len()));
-    let within =
-        |open, close| rest.strip_prefix(open)?.strip_suffix(close).filter(|_| depth < DEEPEST);
+    let within = |open, close| rest.strip_circumfix(open, close).filter(|_| depth < DEEPEST);
 
     if matches!(kind, "ClientEnd" | "Condvar" | "Persister" | "Rng")
         || kind == "Raft" && contains(SERVICE, path)
@@ -193,9 +192,7 @@ pub(super) fn shortened(value: &str) -> String {
     if value.len() <= LONGEST {
         return plain(value);
     }
-    if let Some(list) =
-        value.strip_prefix(['[', '{']).and_then(|rest| rest.strip_suffix([']', '}']))
-    {
+    if let Some(list) = value.strip_circumfix(['[', '{'], [']', '}']) {
         let items = items(list);
         let last = plain(&clip(items.last().unwrap_or(&""), LONGEST));
         return format!("[{} items, last: {last}]", items.len());
