@@ -152,13 +152,11 @@ impl Sharded {
                 return;
             }
             let kept = given_away.iter().map(|&shard| (shard, self.keepers(group, shard)));
+            let kept = kept.filter(|(_, keepers)| !keepers.is_empty());
             let Some((shard, keepers)) = kept.max_by_key(|(_, keepers)| keepers.len()) else {
                 return;
             };
             let is_everywhere = keepers.len() == self.group(group).len();
-            if keepers.is_empty() {
-                return;
-            }
             if attempt >= if is_everywhere { ATTEMPTS } else { ATTEMPTS_FOR_SOME } {
                 let key = &self.keys.of(shard).tracer;
                 let some = (!is_everywhere).then_some(&*keepers);

@@ -74,15 +74,12 @@ impl Recording {
     }
 
     pub(crate) fn add_group(&self, name: &str, servers: usize) -> Tape {
-        let tape = if name.is_empty() {
-            self.main.clone()
-        } else {
-            Tape::new(name, Arc::clone(self.main.window()))
-        };
-        tape.set_servers(servers);
+        let mut tape = self.main.clone();
         if !name.is_empty() {
+            tape = Tape::new(name, Arc::clone(self.main.window()));
             self.groups.lock().push(tape.clone());
         }
+        tape.set_servers(servers);
         tape
     }
 
