@@ -13,8 +13,8 @@
 //!
 //! A conflict remains unresolved for as long as its `FILE.upstream` exists.
 //!
-//! Two kinds of files have their own rules: the sources of a crate that the user has edited (`update/sources.rs`), and
-//! Cargo's files (`update/cargo.rs`).
+//! Three kinds of files have their own rules: the sources of a crate that the user has edited (`update/sources.rs`),
+//! Cargo's files (`update/cargo.rs`), and lists of patterns such as `.gitignore`, which never conflict (`update/merge.rs`).
 
 mod cargo;
 mod changes;
@@ -37,7 +37,7 @@ use labworkspace::labs::{Labs, crates_of};
 use self::changes::Change;
 pub use self::changes::Changes;
 use self::folder::{Folder, Found};
-use self::merge::{merged, same, with_line_ends_of};
+use self::merge::{has_patterns, merged, same, with_line_ends_of};
 use self::offered::Offered;
 use super::{Tree, leak};
 use crate::learn::git::Git;
@@ -276,7 +276,10 @@ impl Handout {
     fn step(&self, path: &str, base: Option<&[u8]>, ours: &[u8]) -> Result<Step> {
         let is_unsettled =
             self.folder.beside(path)?.iter().any(|(_, found)| *found != Found::Nothing);
-        Ok(match (self.folder.find_place(path)?, base) {
+        let found = self.folder.find_place(path)?;
+        // The user may have created a list of patterns before we did.
+        let base = base.or((has_patterns(path) && found != Found::Nothing).then_some(&[]));
+        Ok(match (found, base) {
             (Found::Nothing, Some(_)) if !is_unsettled => Step::LeaveOut,
             (Found::Nothing, _) => Step::Write(Change::Added, ours.to_vec()),
             (_, Some(base)) if base == ours && !is_unsettled => Step::Nothing,

@@ -1,4 +1,5 @@
-//! Three-way merges of a single file. Files are merged line by line, and TOML files also key by key.
+//! Three-way merges of a single file. Files are merged line by line, TOML files also key by key, and lists of
+//! patterns as sets.
 
 use std::collections::BTreeSet;
 
@@ -21,6 +22,11 @@ pub(super) fn with_line_ends_of(theirs: &[u8], ours: &[u8]) -> Vec<u8> {
     }
 }
 
+/// Returns `true` if each line of this file is a pattern for paths, so that any two versions can be merged.
+pub(super) fn has_patterns(path: &str) -> bool {
+    matches!(path, ".gitattributes" | ".gitignore" | ".ignore")
+}
+
 /// Merges the user's changes (`theirs`) with the handout's (`ours`). Returns `None` if they conflict.
 pub(super) fn merged(path: &str, [base, theirs, ours]: [&[u8]; 3]) -> Option<Vec<u8>> {
     let texts = Versions { base: &text(base)?, theirs: &text(theirs)?, ours: &text(ours)? };
@@ -34,6 +40,8 @@ pub(super) fn merged(path: &str, [base, theirs, ours]: [&[u8]; 3]) -> Option<Vec
             locked(merged).collect::<BTreeSet<_>>().len() == locked(merged).count()
         };
         texts.by_lines().filter(is_valid).or_else(|| Some(texts.by_packages()))
+    } else if has_patterns(path) {
+        Some(texts.by_patterns())
     } else {
         texts.by_lines()
     };
@@ -56,6 +64,14 @@ struct Versions<'a> {
 impl Versions<'_> {
     fn by_lines(self) -> Option<String> {
         diffy::merge(self.base, self.theirs, self.ours).ok()
+    }
+
+    /// Returns our patterns, without those that the user deleted. The user's own come last, where they override ours.
+    fn by_patterns(self) -> String {
+        let has = |text: &str, line: &str| text.lines().any(|other| other == line);
+        let ours = self.ours.lines().filter(|line| has(self.theirs, line) || !has(self.base, line));
+        let own = self.theirs.lines().filter(|line| !has(self.base, line) && !has(self.ours, line));
+        ours.chain(own).flat_map(|line| [line, "\n"]).collect()
     }
 
     /// Adds the packages that the user's lock file lacks. Cargo keeps their versions when it completes the file.

@@ -114,6 +114,31 @@ fn line_ends_are_not_edits_and_stay_as_they_are() {
 }
 
 #[test]
+fn lists_of_patterns_get_our_changes_and_keep_the_users() {
+    let trial = Trial::new([(".gitattributes", "* -text\n"), (".gitignore", "old\ntarget/\n")]);
+    trial.write(".gitattributes", "* text=auto\r\n");
+    trial.write(".gitignore", "old\ntarget/\nnotes");
+    trial.write(".ignore", "*.log\n!/grade/\n");
+    let update = |ignore| {
+        let attributes = "* -text\n/grade/** linguist-vendored\n";
+        let tree =
+            [(".gitattributes", attributes), (".gitignore", "target/\nnew\n"), (".ignore", ignore)];
+        trial.update(tree)
+    };
+    let said = update("/grade/\n/harness/*\n");
+    assert_eq!(said, "  merged    .gitattributes, .gitignore, .ignore, with your edits\n");
+    assert_eq!(update("/grade/\n/harness/*\n"), "  up to date\n");
+
+    // An exception works only after its rule.
+    update("/grade/\n/harness/*\n!/harness/api/\n");
+    trial.expect([
+        (".gitattributes", "/grade/** linguist-vendored\r\n* text=auto\r\n"),
+        (".gitignore", "target/\nnew\nnotes\n"),
+        (".ignore", "/grade/\n/harness/*\n!/harness/api/\n*.log\n!/grade/\n"),
+    ]);
+}
+
+#[test]
 fn a_conflict_is_reported_until_it_is_settled() {
     let trial = Trial::new([("a", "1\n")]);
     trial.write("a", "mine\n");
