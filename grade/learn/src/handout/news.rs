@@ -1,6 +1,9 @@
 //! Tells students what each release changes for them, using the `Students` sections of raftlab's changelog.
+//!
+//! A note that begins like `**Lab 3:**` or `**Labs 2, 4:**` is only for students who write one of those labs.
 
 use labworkspace::files::Files;
+use labworkspace::labs::Labs;
 use labworkspace::links::with_links;
 use labworkspace::release;
 
@@ -8,12 +11,18 @@ use labworkspace::release;
 const FILE: &str = "RELEASES.md";
 
 /// Adds the changelog to a handout.
-pub(super) fn add(tree: &mut Files, staff: &Files) {
+pub(super) fn add(tree: &mut Files, staff: &Files, labs: &Labs) {
+    let is_chosen = |name: &str| labs.chosen().iter().any(|lab| lab.name == name);
+    let is_relevant = |note: &&str| {
+        let label = note.strip_prefix("**Lab").and_then(|rest| rest.split_once(":**"));
+        label.is_none_or(|(names, _)| names.split([' ', ',']).any(is_chosen))
+    };
     let mut page = "# What each release of raftlab changes\n".to_owned();
     for (title, body) in releases(staff, "CHANGELOG.md") {
         if let Some(news) = body.split("\n### ").find_map(|part| part.strip_prefix("Students\n")) {
+            let notes = Vec::from_iter(news.trim_end().split("\n- ").filter(is_relevant));
             // Drop the links, because a handout lacks many of their targets.
-            page.extend(["\n## ", title, "\n", &with_links(news, |_| None)]);
+            page.extend(["\n## ", title, "\n", &with_links(&notes.join("\n- "), |_| None), "\n"]);
         }
     }
     tree.insert(FILE.to_owned(), page.into());
@@ -48,7 +57,7 @@ fn an_update_shows_only_what_is_new_for_students() {
         let staff =
             labworkspace::fixtures::files([(release::FILE, name), ("CHANGELOG.md", changelog)]);
         let mut tree = staff.clone();
-        add(&mut tree, &staff);
+        add(&mut tree, &staff, &Labs::default());
         tree
     };
     let old = handout("1", "\n## 1\n\n### Students\n\n- old\n");
