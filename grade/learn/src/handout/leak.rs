@@ -110,7 +110,7 @@ pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<Str
 /// removed, and short lines and imports are skipped.
 pub(super) fn lines_that_count(contents: &[u8]) -> Vec<(usize, String)> {
     let text = String::from_utf8_lossy(contents);
-    let lines = text.lines().map(|line| line.strip_prefix(['+', '-']).unwrap_or(line).trim());
+    let lines = text.lines().map(|line| line.trim_prefix(['+', '-']).trim());
     let counts = |line: &str| line.len() >= MIN_LENGTH && !line.starts_with("use ");
     let numbered = (1..).zip(lines).filter(|(_, line)| counts(line));
     numbered.map(|(number, line)| (number, line.to_owned())).collect()

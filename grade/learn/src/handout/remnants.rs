@@ -34,7 +34,7 @@ pub(super) fn remnants(tree: &Files) -> Vec<String> {
 /// Returns true if `word` is a mutant ID, such as `R50`, `K201` or `R49b`.
 fn is_patch_number(word: &str) -> bool {
     let Some(rest) = word.strip_prefix(['R', 'K']) else { return false };
-    let digits = rest.strip_suffix('b').unwrap_or(rest);
+    let digits = rest.trim_suffix('b');
     (2..=3).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 

@@ -67,9 +67,10 @@ impl Git<'_> {
             self.run(&["init", "--quiet"])?;
         }
         for name in IN_PROGRESS {
-            let path = self.line(&["rev-parse", "--git-path", name])?;
+            let path =
+                String::from_utf8_lossy_owned(self.run(&["rev-parse", "--git-path", name])?);
             ensure!(
-                !self.0.join(path).exists(),
+                !self.0.join(path.trim_end()).exists(),
                 "a git operation is in progress in {}; finish what `git status` shows first",
                 self.0.display()
             );
@@ -123,10 +124,6 @@ impl Git<'_> {
     fn paths(&self, arguments: &[&str]) -> Result<BTreeSet<String>> {
         let output = self.run(arguments)?;
         Ok(String::from_utf8_lossy(&output).split_terminator('\0').map(str::to_owned).collect())
-    }
-
-    fn line(&self, arguments: &[&str]) -> Result<String> {
-        Ok(String::from_utf8_lossy(&self.run(arguments)?).trim_end().to_owned())
     }
 
     fn run(&self, arguments: &[&str]) -> Result<Vec<u8>> {
