@@ -121,7 +121,7 @@ impl Git<'_> {
         Ok(true)
     }
 
-    fn paths(&self, arguments: &[&str]) -> Result<BTreeSet<String>> {
+    pub(crate) fn paths(&self, arguments: &[&str]) -> Result<BTreeSet<String>> {
         let output = self.run(arguments)?;
         Ok(String::from_utf8_lossy(&output).split_terminator('\0').map(str::to_owned).collect())
     }
