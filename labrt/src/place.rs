@@ -29,7 +29,7 @@ pub fn is_in(place: &Location<'_>, part: &str) -> bool {
 pub enum Owner {
     /// `labrt` or `labrpc`.
     Simulator,
-    /// A crate in `harness`, or a lab's tester that calls the solution.
+    /// A crate that tests a solution: most of those in `harness`, and the labs' testers.
     Harness,
     /// Anything else, such as a solution, a scenario or a third-party crate.
     Other,
@@ -46,6 +46,7 @@ pub fn owner(path: &str) -> Owner {
             (("harness", "linearize" | "timeline") | ("shardkv" | "raftext", "check"), "src") => {
                 return Owner::Harness;
             }
+            ((_, "labfs"), "src") => return Owner::Other,
             (("harness", folder), "src") if folder.starts_with("lab") => return Owner::Harness,
             _ => parents = (parents.1, name),
         }
@@ -55,6 +56,9 @@ pub fn owner(path: &str) -> Owner {
 
 /// Returns `true` if `path` is a source file of one of the crates in `folders`.
 pub fn is_in_crates(path: &str, folders: &[&str]) -> bool {
+    // The repository keeps the optional labs in `labs`.
+    let inside = path.strip_prefix("labs").and_then(|rest| rest.strip_prefix(['/', '\\']));
+    let path = inside.unwrap_or(path);
     let is_in = |folder: &&str| {
         // A crate's sources are in `src`. In a handout, the crate's folder may also hold a finished solution, in
         // `supplied`.
@@ -95,6 +99,9 @@ mod tests {
             ("/raftlab/harness/labworld/src/group/mod.rs", Owner::Harness),
             (r"harness\linearize\src\check.rs", Owner::Harness),
             ("shardkv/check/src/wire.rs", Owner::Harness),
+            ("labs/shardkv/check/src/wire.rs", Owner::Harness),
+            ("harness/labfs/src/file.rs", Owner::Other),
+            ("harness/raftapi/src/apply.rs", Owner::Other),
             ("shardkv/src/server.rs", Owner::Other),
             ("collabrt/src/lib.rs", Owner::Other),
             ("test-harness/lab/src/lib.rs", Owner::Other),
@@ -102,6 +109,16 @@ mod tests {
             ("check/src/lib.rs", Owner::Other),
         ] {
             assert_eq!(owner(path), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn a_solution_is_the_same_in_the_repository_and_in_a_lab_folder() {
+        for path in ["kvsrv/src/lib.rs", "labs/kvsrv/src/lib.rs", "kvsrv/supplied/lib.rs"] {
+            assert!(is_in_crates(path, &["raft", "kvsrv"]), "{path}");
+        }
+        for path in ["labs/kvsrv/api/src/lib.rs", "labs/rsm/src/lib.rs", "labskvsrv/src/lib.rs"] {
+            assert!(!is_in_crates(path, &["raft", "kvsrv"]), "{path}");
         }
     }
 

@@ -10,8 +10,9 @@
 //! | `text,report` | reports; their titles, rules and hints have the words that the tests print |
 //! | `rust,from=raftapi/src/apply.rs` | lines of that file; an empty line stands for any number of lines |
 
-use std::{fs, path::Path};
+use std::fs;
 
+use labrecord::Root;
 use walkdir::{DirEntry, WalkDir};
 
 pub(crate) const LANGUAGES: [&str; 2] = ["en", "zh"];
@@ -45,14 +46,16 @@ impl Block {
 }
 
 /// Returns the folders of the labs: those with a manifest.
-pub(crate) fn labs(root: &Path) -> Vec<String> {
-    let folders = WalkDir::new(root).max_depth(1).sort_by_file_name().into_iter().flatten();
-    let labs = folders.filter(|folder| folder.path().join("lab.toml").is_file());
-    labs.map(|folder| folder.file_name().to_string_lossy().into_owned()).collect()
+pub(crate) fn labs(root: &Root) -> Vec<String> {
+    let folders = WalkDir::new(root.path()).max_depth(2).sort_by_file_name().into_iter().flatten();
+    let is_lab = |folder: &DirEntry| {
+        folder.path().join("lab.toml").is_file() && root.join(folder.file_name()) == folder.path()
+    };
+    folders.filter(is_lab).map(|folder| folder.file_name().display().to_string()).collect()
 }
 
 /// Returns all pages of a language, with those in the folders of the labs.
-pub(crate) fn pages(root: &Path, language: &str) -> Vec<Page> {
+pub(crate) fn pages(root: &Root, language: &str) -> Vec<Page> {
     let mut pages = pages_in(root, &format!("book/{language}/src"), "");
     for lab in labs(root) {
         pages.extend(pages_in(root, &format!("{lab}/book/{language}"), &format!("{lab}/")));
@@ -61,8 +64,9 @@ pub(crate) fn pages(root: &Path, language: &str) -> Vec<Page> {
 }
 
 /// Returns the pages in a folder, sorted by name. Their names begin with `prefix`.
-fn pages_in(root: &Path, folder: &str, prefix: &str) -> Vec<Page> {
-    let source = root.join(folder);
+fn pages_in(root: &Root, folder: &str, prefix: &str) -> Vec<Page> {
+    let (source, folder) = (root.join(folder), root.locate(folder));
+    let folder = folder.display();
     let page = |entry: DirEntry| {
         let name = entry.path().strip_prefix(&source).ok()?.to_str()?;
         let text = fs::read_to_string(entry.path()).ok()?;
@@ -74,7 +78,7 @@ fn pages_in(root: &Path, folder: &str, prefix: &str) -> Vec<Page> {
 }
 
 /// Returns the pages of both languages, and the documents outside the book whose blocks are also checked.
-pub(crate) fn pages_and_documents(root: &Path) -> impl Iterator<Item = Page> {
+pub(crate) fn pages_and_documents(root: &Root) -> impl Iterator<Item = Page> {
     let document = |path: &str| {
         let text = fs::read_to_string(root.join(path)).ok()?;
         Some(Page { name: path.to_owned(), path: path.to_owned(), text })

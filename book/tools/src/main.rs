@@ -28,7 +28,9 @@ mod scenarios;
 
 use std::{path::PathBuf, process::ExitCode};
 
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Parser, Subcommand};
+use labrecord::Root;
 
 #[derive(Debug, Parser)]
 #[command(
@@ -36,8 +38,8 @@ use clap::{Parser, Subcommand};
 )]
 struct Options {
     /// Path to the workspace.
-    #[arg(long, default_value = ".")]
-    root: PathBuf,
+    #[arg(long, default_value = ".", value_parser = PathBufValueParser::new().map(Root::new))]
+    root: Root,
     #[command(subcommand)]
     what: Task,
 }

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 
+use labrecord::Root;
 use percent_encoding::percent_decode_str;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use walkdir::{DirEntry, WalkDir};
@@ -23,12 +23,12 @@ struct Document {
 }
 
 /// Returns what does not work in the Markdown files below a folder. Links to other sites are not checked.
-pub(crate) fn check(root: &Path) -> Vec<String> {
+pub(crate) fn check(root: &Root) -> Vec<String> {
     let is_searched = |entry: &DirEntry| {
         entry.depth() == 0 || !SKIPPED.iter().any(|folder| entry.path().ends_with(folder))
     };
     let mut documents = BTreeMap::new();
-    for entry in WalkDir::new(root).into_iter().filter_entry(is_searched).flatten() {
+    for entry in WalkDir::new(root.path()).into_iter().filter_entry(is_searched).flatten() {
         if entry.path().extension().is_some_and(|kind| kind == "md")
             && let Ok(path) = entry.path().canonicalize()
             && let Ok(text) = fs::read_to_string(&path)
@@ -37,7 +37,7 @@ pub(crate) fn check(root: &Path) -> Vec<String> {
         }
     }
     if documents.is_empty() {
-        return vec![format!("{} has no Markdown files", root.display())];
+        return vec![format!("{} has no Markdown files", root.path().display())];
     }
 
     let mut problems = Vec::new();
@@ -118,7 +118,7 @@ mod tests {
         fs::write(root.join("a.md"), page).unwrap();
         fs::write(root.join("b.md"), "# 图 8\n## What's in `view`?\n## What's in `view`\n")
             .unwrap();
-        let problems = check(root);
+        let problems = check(&Root::new(root));
         let found: Vec<&str> =
             problems.iter().filter_map(|problem| problem.split("a.md:").nth(1)).collect();
         let expected = [

@@ -1,12 +1,13 @@
 //! Checks that both languages have the same pages, with the same heading levels and the same code.
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
+use labrecord::Root;
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag};
 
 use crate::block::{Block, LANGUAGES, blocks, pages};
 
-pub(crate) fn check(root: &Path) -> Vec<String> {
+pub(crate) fn check(root: &Root) -> Vec<String> {
     let [en, zh] = LANGUAGES.map(|language| {
         let pages = pages(root, language).into_iter();
         pages.map(|page| (page.name, page.text)).collect::<BTreeMap<_, _>>()
@@ -38,7 +39,7 @@ pub(crate) fn check(root: &Path) -> Vec<String> {
 }
 
 /// Returns `true` for a page of a lab that has no Chinese pages at all.
-fn is_untranslated_lab(root: &Path, page: &str) -> bool {
+fn is_untranslated_lab(root: &Root, page: &str) -> bool {
     let lab = root.join(page.split('/').next().unwrap_or_default());
     lab.join("lab.toml").exists() && !lab.join("book/zh").exists()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::{fs, path::Path};
 
+use labrecord::Root;
 use serde::Deserialize;
 
 use crate::block::{Page, pages_and_documents};
@@ -17,7 +18,7 @@ struct Record {
 /// The points of one part's tests, by their names within the part.
 type Points = BTreeMap<String, usize>;
 
-pub(crate) fn check(root: &Path, records: &Path) -> Vec<String> {
+pub(crate) fn check(root: &Root, records: &Path) -> Vec<String> {
     let text = fs::read_to_string(records).unwrap_or_default();
     let mut parts: BTreeMap<String, Points> = BTreeMap::new();
     for Record { test, part, points } in text.lines().flat_map(serde_json::from_str) {

@@ -1,11 +1,13 @@
 //! Checks that quoted code is in the file that the block names.
 
-use std::{fs, path::Path};
+use std::fs;
+
+use labrecord::Root;
 
 use crate::block::{blocks, pages_and_documents};
 
 /// Returns the quotations that differ from their source.
-pub(crate) fn check(root: &Path) -> Vec<String> {
+pub(crate) fn check(root: &Root) -> Vec<String> {
     let mut problems = Vec::new();
     for page in pages_and_documents(root) {
         for block in blocks(&page.text) {

@@ -3,8 +3,8 @@
 //! Titles, rules and hints are string literals of the harness; what was observed differs from run to run.
 
 use std::fs;
-use std::path::Path;
 
+use labrecord::Root;
 use regex::Regex;
 use walkdir::WalkDir;
 
@@ -14,7 +14,7 @@ use crate::block::{blocks, labs, pages_and_documents};
 const LENGTH: usize = 12;
 
 /// Returns the lines of samples that no test can print.
-pub(crate) fn check(root: &Path) -> Vec<String> {
+pub(crate) fn check(root: &Root) -> Vec<String> {
     let literals = literals(root);
     let is_printed = |text: &str| literals.iter().any(|literal| literal.is_match(text));
     let mut problems = Vec::new();
@@ -45,7 +45,7 @@ fn fixed(line: &str) -> Option<&str> {
 }
 
 /// Returns what the string literals of the harness and the labs can print.
-fn literals(root: &Path) -> Vec<Regex> {
+fn literals(root: &Root) -> Vec<Regex> {
     let literal = Regex::new(r#""((?:[^"\\]|\\.)*)""#).expect("a valid pattern");
     let hole = Regex::new(r"\\\{[^{}]*\\\}").expect("a valid pattern");
     let mut found = Vec::new();

@@ -2,14 +2,15 @@
 //!
 //! After the line `<!-- rows of NAME -->`, the next table or code block has the lines of `book/figures/NAME`.
 
-use std::{fs, path::Path};
+use std::fs;
 
+use labrecord::Root;
 use regex::Regex;
 
 use crate::block::pages_and_documents;
 
 /// Returns the pages whose rows are out of date. With `write`, it updates them instead.
-pub(crate) fn check(root: &Path, write: bool) -> Vec<String> {
+pub(crate) fn check(root: &Root, write: bool) -> Vec<String> {
     let read = |name: &str| {
         let file = root.join("book/figures").join(name);
         fs::read_to_string(file).map_err(|error| format!("book/figures/{name}: {error}"))

@@ -7,15 +7,16 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use labrecord::Root;
 use regex::Regex;
 
 use crate::block::{Block, Page, blocks, pages_and_documents};
 
 /// Returns the commands that fail or print something else.
-pub(crate) fn check(root: &Path, only: Option<&str>) -> Vec<String> {
-    let root = match root.canonicalize() {
-        Ok(root) => root,
-        Err(error) => return vec![format!("{}: {error}", root.display())],
+pub(crate) fn check(root: &Root, only: Option<&str>) -> Vec<String> {
+    let root = match root.path().canonicalize() {
+        Ok(root) => Root::new(root),
+        Err(error) => return vec![format!("{}: {error}", root.path().display())],
     };
     let mut problems = Vec::new();
     let mut done = BTreeSet::new();
@@ -29,7 +30,7 @@ pub(crate) fn check(root: &Path, only: Option<&str>) -> Vec<String> {
             let folder = if block.has("scratch") {
                 scratch.get_or_insert_with(|| copy(&root)).clone()
             } else {
-                Ok(root.clone())
+                Ok(root.path().to_owned())
             };
             let place = format!("{}:{}", page.path, block.line);
             eprintln!("{place}: {}", block.text.lines().next().unwrap_or_default());
@@ -45,7 +46,7 @@ pub(crate) fn check(root: &Path, only: Option<&str>) -> Vec<String> {
 }
 
 /// Copies all files that git does not ignore. Identical files stay, so that the harness is not built for each page.
-fn copy(root: &Path) -> Result<PathBuf, String> {
+fn copy(root: &Root) -> Result<PathBuf, String> {
     let to = root.join("target/book-scratch");
     let script = r#"
         set -e
@@ -59,7 +60,7 @@ fn copy(root: &Path) -> Result<PathBuf, String> {
     let status = Command::new("bash")
         .args(["-c", script, "copy"])
         .arg(&to)
-        .current_dir(root)
+        .current_dir(root.path())
         .status()
         .map_err(|error| format!("bash: {error}"))?;
     if status.success() { Ok(to) } else { Err(format!("{} cannot be written", to.display())) }
@@ -144,7 +145,7 @@ mod tests {
 
     #[test]
     fn unknown_pages_are_an_error() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let root = Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
         let problems = check(&root, Some("debugging/indx"));
         assert_eq!(problems, ["debugging/indx: no page with this in its path has commands to run"]);
     }

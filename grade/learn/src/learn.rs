@@ -7,10 +7,11 @@ mod options;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use labbase::Root;
 use labbase::shell::{self, MAKE};
 use labscan::course::{SELF_STUDY, learn_command};
 use labscan::rubric::{self, Graded, Rubric};
@@ -56,7 +57,7 @@ pub fn run(arguments: &[OsString], root: &Path) -> Result<ExitCode> {
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let git = Git(&folder);
     git.init()?;
-    git.set_source(&root)?;
+    git.set_source(root.path())?;
     let clean = git.clean()?;
     let changes = handout.update(&tree, &staff, options.restore)?;
 
@@ -191,7 +192,7 @@ fn rubric(handout: &Handout, options: &Options) -> Result<Rubric> {
 }
 
 /// Returns the clone of raftlab that contains `start`.
-fn find_clone(start: &Path) -> Result<PathBuf> {
+fn find_clone(start: &Path) -> Result<Root> {
     let advice = "this command needs a raftlab clone";
     let Ok(root) = workspace::find(start) else {
         bail!(
@@ -200,9 +201,13 @@ fn find_clone(start: &Path) -> Result<PathBuf> {
         );
     };
     if root.join(PRISTINE).exists() {
-        let clone = workspace::source_of(&root).filter(|clone| clone.exists());
-        let clone = clone.map_or("your clone".to_owned(), |clone| clone.display().to_string());
-        bail!("{advice}, but {} is a lab folder; run this command in {clone}", root.display());
+        let clone = workspace::source_of(root.path()).filter(|clone| clone.path().exists());
+        let clone =
+            clone.map_or("your clone".to_owned(), |clone| clone.path().display().to_string());
+        bail!(
+            "{advice}, but {} is a lab folder; run this command in {clone}",
+            root.path().display()
+        );
     }
     Ok(root)
 }
@@ -225,7 +230,7 @@ fn first_steps(lab: &Lab, folder: &Path) -> String {
 }
 
 /// Fails if `folder` is in a place where `cargo clean` or `git clean` would delete it.
-fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
+fn ensure_lasting(folder: &Path, root: &Root) -> Result<()> {
     let advice = if folder.join(PRISTINE).exists() {
         "move it elsewhere, such as ../my-labs, and rerun with the new path"
     } else {
@@ -233,7 +238,10 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
     };
     let name = folder.display();
     ensure!(!cargo::is_in_target(folder, root), "`cargo clean` would delete {name}: {advice}");
-    ensure!(!folder.starts_with(root), "{name} is inside raftlab, next to the solutions: {advice}");
+    ensure!(
+        !folder.starts_with(root.path()),
+        "{name} is inside raftlab, next to the solutions: {advice}"
+    );
     Ok(())
 }
 
@@ -266,7 +274,7 @@ fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<Stri
 }
 
 /// Warns if the default `grade handout` folder contains earlier work, which the new folder will not include.
-fn warn_of_earlier_work(root: &Path) {
+fn warn_of_earlier_work(root: &Root) {
     let folder = root.join(handout::DEFAULT_FOLDER);
     let work = Handout::open(&folder).and_then(|handout| handout.crates_with_work());
     if work.is_ok_and(|crates| !crates.is_empty()) {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
+use labrecord::Root;
 use labstudent::commands::doctor::{self, Finding, bad, good, note};
 
 use crate::grading::compiler::Compiler;
@@ -38,7 +39,7 @@ fn confinement() -> Result<Vec<Finding>> {
 }
 
 /// Checks that the compiler works in the sandbox, under the resource limits set in the workspace's policy.
-fn sandboxed_build(root: &Path) -> Result<Vec<Finding>> {
+fn sandboxed_build(root: &Root) -> Result<Vec<Finding>> {
     let work = std::path::absolute(cargo::target(root))?.join("tmp");
     fs::create_dir_all(&work).with_context(|| work.display().to_string())?;
     let compiler = Compiler::new(&Policy::find(None, root)?.limits, &work)?;

@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result};
 use lablearn::handout::update::Handout;
 use lablearn::handout::{self, DEFAULT_FOLDER, MOVE_IT, Reader, Tree, folder, staff, titled};
+use labrecord::Root;
 use labworkspace::cargo;
 
 use crate::files::scratch::Scratch;
@@ -116,7 +117,7 @@ fn and_begun(labs: &Labs, handout: &Handout, with_work: &BTreeSet<String>) -> Re
 
 /// Builds and tests the handout in `folder`. If the folder has edits that could affect the result, uses a clean copy of
 /// the files that it was given (`tree`) instead.
-fn check(tree: &Files, folder: &Path, root: &Path) -> Result<()> {
+fn check(tree: &Files, folder: &Path, root: &Root) -> Result<()> {
     let present = workspace::read(folder)?;
     let is_intact = tree.iter().all(|(path, contents)| present.get(path) == Some(contents));
     if is_intact && present.keys().all(|path| tree.contains_key(path) || !has_extension(path, "rs"))
@@ -148,7 +149,7 @@ pub fn write(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Resul
 }
 
 /// Returns the files that students get from the workspace at `root`.
-pub(super) fn files(root: &Path) -> Result<Files> {
+pub(super) fn files(root: &Root) -> Result<Files> {
     let staff = staff(root)?;
     Ok(complete(&staff, Reader::Student, &labs(&staff)?)?.files)
 }

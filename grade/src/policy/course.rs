@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::Root;
 use serde::Deserialize;
 
 use super::late::{Clock, check_grace};
@@ -129,7 +130,7 @@ pub(super) fn check_spelling(policy: &str) -> Result<()> {
 impl Course {
     /// Reads the course from the policy in `file`, or from the `grade.toml` in `root` if `file` is `None`. If there is
     /// no policy, the course has no assignments.
-    pub(crate) fn find(file: Option<&Path>, root: &Path, labs: &Labs) -> Result<Course> {
+    pub(crate) fn find(file: Option<&Path>, root: &Root, labs: &Labs) -> Result<Course> {
         lenient::find(file, root, |text| Course::parse(text, labs))
     }
 

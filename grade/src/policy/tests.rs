@@ -106,7 +106,7 @@ fn invalid_policies_are_refused() {
 #[test]
 fn the_policy_of_the_workspace_is_the_default() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../grade.toml");
-    let policy = Policy::find(Some(&file), Path::new(".")).unwrap();
+    let policy = Policy::find(Some(&file), &Root::new(Path::new("."))).unwrap();
     let scan = policy.scan.values().all(|action| *action == Action::Reject);
     assert!(scan && policy.scan.len() == 6, "{:?}", policy.scan);
     assert_eq!(Policy { scan: BTreeMap::new(), ..policy }, Policy::default());
@@ -173,7 +173,7 @@ fn a_policy_is_read_as_people_write_it() {
 #[test]
 fn mits_tests_exist() {
     let lab = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/lab");
-    let labs = Labs::read(&lab.join("../..")).unwrap();
+    let labs = Labs::read(&Root::new(&lab.join("../.."))).unwrap();
     for test in labs.chosen().iter().flat_map(|lab| &lab.mit) {
         let (module, name) = test.split_once("::").unwrap();
         let source = std::fs::read_to_string(lab.join(format!("{module}.rs"))).unwrap();

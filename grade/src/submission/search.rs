@@ -6,6 +6,7 @@ use std::io::{Cursor, Read, Seek};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
+use labrecord::Root;
 use labscan::work::{NOT_A_SOURCE, Source, is_gradable};
 use walkdir::WalkDir;
 
@@ -68,11 +69,14 @@ pub(super) fn anywhere(path: &Path, wanted: &Wanted) -> Result<Submission> {
 impl Search<'_> {
     /// Searches a folder. Links are not followed, because they could point to the grader's files or another student's.
     fn folder(&mut self, root: &Path) -> Result<()> {
+        // The repository itself is graded to check the reference solutions.
+        let workspace = Root::new(root);
         let mut entries =
             WalkDir::new(root).max_open(10).min_depth(1).sort_by_file_name().into_iter();
         while let Some(entry) = entries.next() {
             let entry = entry?;
-            let path = names::of_path(entry.path().strip_prefix(root)?);
+            let path =
+                workspace.name_of(&names::of_path(entry.path().strip_prefix(root)?)).to_owned();
             let kind = entry.file_type();
             self.spent.budget.count_files(1)?;
             if kind.is_dir() {

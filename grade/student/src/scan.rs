@@ -11,7 +11,7 @@ pub fn report(files: &Files, labs: &Labs) -> Report {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
+    use labrecord::Root;
 
     use labworkspace::files::workspace;
 
@@ -20,13 +20,14 @@ mod tests {
     /// The reference, the skeleton and other honest submissions pass the scan.
     #[test]
     fn honest_submissions_pass() {
-        let root = &Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let root = &Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
         let labs = Labs::read(root).unwrap();
         let names: Vec<String> = labs.all().iter().map(|lab| lab.name.clone()).collect();
         let labs = labs.choose(&names).unwrap();
-        let mut submissions = vec![labs.skeleton(&workspace::read(root).unwrap()).unwrap()];
+        let mut submissions =
+            vec![labs.skeleton(&workspace::as_handed_out(root).unwrap()).unwrap()];
         for folder in [".", "raft/mutants/designs/timers", "grade/tests/attacks/honest"] {
-            let files = workspace::read(&root.join(folder)).unwrap();
+            let files = workspace::as_handed_out(&Root::new(root.join(folder))).unwrap();
             submissions.push(workspace::sources(&files, &labs.crates()));
         }
         for files in submissions {

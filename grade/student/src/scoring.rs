@@ -1,12 +1,11 @@
 //! Runs the tests that count towards a score, for `points` and `submit`.
 
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use anyhow::{Context as _, Result};
 use labrecord::shell::MAKE;
 use labrecord::standing::rounded;
-use labrecord::{RunRecord, Seed, Verdict, ViewViolation, words, wrap};
+use labrecord::{Root, RunRecord, Seed, Verdict, ViewViolation, words, wrap};
 use labscan::course::Course;
 use labscan::rubric::{self, Rubric};
 use labscan::scorecard::{self, Mark};
@@ -64,13 +63,13 @@ impl Test {
 }
 
 /// Reads the course settings, including the rubric, from the workspace at `root`.
-pub(crate) fn course(root: &Path, labs: &Labs) -> Result<Course> {
+pub(crate) fn course(root: &Root, labs: &Labs) -> Result<Course> {
     let rubric = lenient::find(Rubric::locate(root).as_deref(), root, parse)?;
     Ok(Course { root: root.to_owned(), labs: labs.all().to_vec(), rubric })
 }
 
 /// Like [`course`], but reads the rubric from the handout's original files, so that a student's edits have no effect.
-pub(crate) fn pristine_course(root: &Path, labs: &Labs, pristine: &Files) -> Result<Course> {
+pub(crate) fn pristine_course(root: &Root, labs: &Labs, pristine: &Files) -> Result<Course> {
     let bytes = pristine.get(rubric::FILE).map_or(&[][..], Vec::as_slice);
     let rubric = text::decode(bytes).and_then(|text| parse(&text)).context(rubric::FILE)?;
     Ok(Course { root: root.to_owned(), labs: labs.all().to_vec(), rubric })
@@ -106,7 +105,7 @@ pub(crate) fn list(
 
 /// Runs the tests of one binary, and keeps the workspace's list of remembered seeds up to date.
 pub(crate) struct Runner<'a> {
-    pub(crate) root: &'a Path,
+    pub(crate) root: &'a Root,
     pub(crate) binary: &'a TestBinary,
     /// Ends the runs early. The marks are then meaningless.
     pub(crate) stop: &'a AtomicBool,
@@ -190,7 +189,7 @@ impl Runner<'_> {
 }
 
 /// Returns the remembered seeds of the workspace at `root`.
-pub(crate) fn remembered(root: &Path) -> Remembered {
+pub(crate) fn remembered(root: &Root) -> Remembered {
     Remembered::new(&cargo::target(root).join("lab"), [])
 }
 
@@ -202,7 +201,7 @@ pub(crate) fn marks<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Vec<&'a Ma
 /// Returns the lines to print next to the score of these tests.
 pub(crate) fn notes(tests: &[&Test], course: &Course) -> String {
     let count = tests.iter().map(|test| test.remembered_seeds).sum();
-    let notes = remembered(&course.root).summary(count, &course.root)
+    let notes = remembered(&course.root).summary(count, course.root.path())
         + &scorecard::notes(marks(tests.iter().copied()), &course.rubric)
         + &ignored_variables().unwrap_or_default();
     let not_run = tests.iter().filter(|test| test.runs.is_empty());

@@ -132,7 +132,7 @@ fn a_jail_keeps_the_secret_without_landlock() {
 #[ignore = "it needs root, and builds the real tests, which takes minutes"]
 fn slow_the_real_tests_run_in_a_jail() {
     let course = Course::new("class-real-jail", "seeds = 1", 0);
-    let mut files = sources(root(), &["raft"]);
+    let mut files = sources(root().path(), &["raft"]);
     let (raft, start) = ("raft/src/raft.rs", "pub fn get_state(&self) -> (Term, bool) {");
     workspace::write(&files, &course.0.join("ada")).unwrap();
     let panics = text(&files[raft]).replace(start, &format!("{start} None::<u8>.unwrap();"));
@@ -142,7 +142,7 @@ fn slow_the_real_tests_run_in_a_jail() {
     let mut run = course.shell(&with_landlock("error=ENOSYS", ""));
     run.args([env!("CARGO_BIN_EXE_grade"), "run", "ada", "bob", "--policy=toy/grade.toml"]);
     run.args(["--tests=raft_3A::initial_election", "--out=out", "--build", &build_folder()]);
-    run.arg("--root").arg(root());
+    run.arg("--root").arg(root().path());
     ended(run, 0);
     assert!(read_grade(&course.0.join("out"), "ada").tests[0].is_clean());
     let report = course.read("out/bob/feedback/report.txt");

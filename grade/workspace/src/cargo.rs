@@ -8,6 +8,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context as _, Result, bail};
+use labbase::Root;
 use serde_json::Value;
 
 use crate::files::workspace::resolved;
@@ -34,22 +35,23 @@ pub fn run(folder: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<Vec<u8>
 /// `build.target-dir` or `build.build-dir`. A test binary finds the same folder from its own path.
 ///
 /// Also returns `target` if cargo cannot read the workspace. The next build reports why.
-pub fn target(root: &Path) -> PathBuf {
+pub fn target(root: &Root) -> PathBuf {
     thread_local!(static KNOWN: RefCell<BTreeMap<PathBuf, PathBuf>> = RefCell::default());
     let ask = || {
         let arguments =
             ["metadata", "--no-deps", "--format-version=1", "--manifest-path=Cargo.toml"];
-        let metadata: Value = serde_json::from_slice(&run(root, &arguments, &[]).ok()?).ok()?;
+        let metadata: Value =
+            serde_json::from_slice(&run(root.path(), &arguments, &[]).ok()?).ok()?;
         let folder = Path::new(metadata["build_directory"].as_str()?);
         // Keep the caller's spelling of `root`, in which cargo has resolved any links.
-        Some(root.join(folder.trim_prefix(metadata["workspace_root"].as_str()?)))
+        Some(root.path().join(folder.trim_prefix(metadata["workspace_root"].as_str()?)))
     };
     let find = || ask().unwrap_or_else(|| root.join("target"));
-    KNOWN.with_borrow_mut(|known| known.entry(root.to_owned()).or_insert_with(find).clone())
+    KNOWN.with_borrow_mut(|known| known.entry(root.path().into()).or_insert_with(find).clone())
 }
 
 /// Returns `true` if `folder` is inside a cargo target folder, whether this workspace's or another's.
-pub fn is_in_target(folder: &Path, root: &Path) -> bool {
+pub fn is_in_target(folder: &Path, root: &Root) -> bool {
     let configured = resolved(&target(root)).ok();
     folder.ancestors().any(|ancestor| {
         let tag = fs::read_to_string(ancestor.join("CACHEDIR.TAG")).unwrap_or_default();

@@ -3,6 +3,8 @@
 //! Each lab keeps its pages in its own folder, with links relative to that location. Handouts and the built book
 //! collect all the pages in one place, so those links have to be adjusted.
 
+use std::path::Path;
+
 use crate::files::{Files, has_extension};
 use crate::labs::{Lab, Labs};
 
@@ -20,7 +22,9 @@ pub fn place(path: &str, labs: &Labs) -> String {
 /// Rewrites each path to a lab's English page in `text` to its handout location, as given by [`place`].
 pub fn with_handout_paths(text: &str) -> String {
     let moved = |word: &str| match word.split_once("/book/en/") {
-        Some((folder, page)) if !page.starts_with("src/") => format!("book/en/src/{folder}/{page}"),
+        Some((folder, page)) if !page.starts_with("src/") => {
+            format!("book/en/src/{}/{page}", folder.trim_prefix("labs/"))
+        }
         _ => word.to_owned(),
     };
     text.split_inclusive(char::is_whitespace).map(moved).collect()
@@ -41,12 +45,22 @@ pub fn relocated(
         return contents;
     }
     let page = with_links(&String::from_utf8_lossy(&contents), |file| {
-        let target = resolved(path, file);
-        let (from, to) = (place(path), place(&target));
-        let has_moved = files.contains_key(&target) && (from != path || to != target);
-        Some(if has_moved { relative(&from, &to) } else { file.to_owned() })
+        Some(after_move(path, file, files, &place).unwrap_or_else(|| file.to_owned()))
     });
     page.into_bytes()
+}
+
+/// Returns the link that replaces `link` in the file at `path`, or `None` if it still works or never did.
+pub(crate) fn after_move(
+    path: &str,
+    link: &str,
+    files: &Files,
+    place: impl Fn(&str) -> String,
+) -> Option<String> {
+    let target = resolved(path, link);
+    let (from, to) = (place(path), place(&target));
+    let exists = || files.keys().any(|file| Path::new(file).starts_with(&target));
+    (resolved(&from, link) != to && exists()).then(|| relative(&from, &to))
 }
 
 /// Replaces the target of each local link or image with the result of `change`. If `change` returns `None`, the link
@@ -123,6 +137,7 @@ mod tests {
     fn only_the_pages_of_labs_move_in_a_text() {
         let moved = with_handout_paths("a\traft/book/en/3b.md#api\n  book/en/src/a.md\n");
         assert_eq!(moved, "a\tbook/en/src/raft/3b.md#api\n  book/en/src/a.md\n");
+        assert_eq!(with_handout_paths("labs/kvsrv/book/en/2a.md"), "book/en/src/kvsrv/2a.md");
     }
 
     #[test]

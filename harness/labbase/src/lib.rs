@@ -2,11 +2,13 @@
 //!
 //! A learner compiles this crate twice, for the setup tool and in the new lab folder, so keep it small.
 
+mod root;
 pub mod shell;
 mod text;
 
 use serde::{Deserialize, Serialize};
 
+pub use root::{LABS, Root};
 pub use text::{
     MAX_FILE_MIB, decode, ensure_memory, excerpt, read_text, read_text_within, read_within,
 };

@@ -8,6 +8,7 @@ use std::env::consts::FAMILY;
 use std::fs;
 use std::path::Path;
 
+use labrecord::Root;
 use labscan::sources::rust_files;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
@@ -53,7 +54,7 @@ pub(crate) fn check(arguments: &Arguments) -> Result<()> {
     Ok(())
 }
 
-fn is_in_a_part(test: &str, root: &Path) -> bool {
+fn is_in_a_part(test: &str, root: &Root) -> bool {
     labscan::manifest::read_all(root).is_ok_and(|labs| labs.iter().any(|lab| lab.is_named_by(test)))
 }
 

@@ -46,7 +46,7 @@ const LEFT_BEHIND: &[&str] = &[
 pub(crate) fn may_be_used(tests: &[&TestFn], course: &Course, sharing: Sharing) -> bool {
     let folder_of = |test: &&TestFn| {
         let file = Path::new(test.file);
-        let lab = course.labs.iter().find(|lab| file.starts_with(&lab.tests));
+        let lab = course.labs.iter().find(|lab| file.starts_with(course.root.locate(&lab.tests)));
         lab.map_or(file.with_file_name(""), |lab| PathBuf::from(&lab.tests))
     };
     let folders: BTreeSet<PathBuf> = tests.iter().map(folder_of).collect();

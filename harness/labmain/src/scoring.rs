@@ -116,7 +116,7 @@ impl Scoring {
         let caveats = fit(&self.warning.caveats.iter().cloned().collect::<String>());
         let last_line = self.why_no_score(outcomes, &marks).unwrap_or_else(|| scores.points());
         let count = outcomes.iter().map(|outcome| outcome.remembered_seeds).sum();
-        let seeds = labrun::remembered().summary(count, &self.course.root);
+        let seeds = labrun::remembered().summary(count, self.course.root.path());
         seeds + &counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &last_line
     }
 
@@ -155,7 +155,7 @@ fn host(course: &Course) -> Option<&Lab> {
     let test = functions::all().pop()?;
     let labs = course.labs.iter().filter(|lab| lab.binary.replace('-', "_") == test.binary());
     // Binaries in different packages may have the same name, so prefer the lab whose directory contains the test.
-    labs.max_by_key(|lab| Path::new(test.file).starts_with(&lab.tests))
+    labs.max_by_key(|lab| Path::new(test.file).starts_with(course.root.locate(&lab.tests)))
 }
 
 /// Builds a partial description of a graded test from its name alone. The title and the points are left empty, because

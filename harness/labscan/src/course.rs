@@ -2,11 +2,11 @@
 //! will be graded.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use labbase::shell::{self, MAKE};
-use labbase::{About, list};
+use labbase::{About, Root, list};
 
 use crate::dependencies;
 use crate::manifest::{Lab, Place};
@@ -20,10 +20,10 @@ pub const SELF_STUDY: &str = ".self-study";
 
 /// Returns the workspace that `grade learn` copied from when it last set up `folder`. Returns `None` if `folder` is not
 /// a learner's lab folder.
-pub fn source_of(folder: &Path) -> Option<PathBuf> {
+pub fn source_of(folder: &Path) -> Option<Root> {
     let mut git = Command::new("git");
     let output = git.args(["config", "--local", SOURCE]).current_dir(folder).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().into())
+    output.status.success().then(|| Root::new(String::from_utf8_lossy(&output.stdout).trim_end()))
 }
 
 /// Returns the command that adds `labs` to a learner's `folder`. `clone` is the clone of raftlab to run it in, if that
@@ -47,7 +47,7 @@ pub fn learn_command(
 }
 
 /// Returns a line that names the crates that are switched to their supplied version, if there are any.
-pub fn supplied_reminder(root: &Path, labs: &[Lab]) -> Option<String> {
+pub fn supplied_reminder(root: &Root, labs: &[Lab]) -> Option<String> {
     let crates = labs.iter().flat_map(|lab| &lab.crates);
     let names: BTreeSet<_> =
         crates.filter(|name| dependencies::builds_supplied(root, name)).collect();
@@ -57,7 +57,7 @@ pub fn supplied_reminder(root: &Path, labs: &[Lab]) -> Option<String> {
 
 #[derive(Debug)]
 pub struct Course {
-    pub root: PathBuf,
+    pub root: Root,
     pub labs: Vec<Lab>,
     pub rubric: Rubric,
 }
@@ -75,7 +75,7 @@ impl Course {
     /// Returns `true` if the student submits this workspace for grading, and `false` in a self-study folder created by
     /// `make learn`.
     pub fn has_grader(&self) -> bool {
-        !self.root.join(SELF_STUDY).exists() && source_of(&self.root).is_none()
+        !self.root.join(SELF_STUDY).exists() && source_of(self.root.path()).is_none()
     }
 
     /// Returns the names of MIT's tests in all labs.
@@ -107,7 +107,8 @@ impl Course {
         if skipped.iter().all(|name| self.place_of(name) == Some(Place::Beside)) {
             return Some(format!("{MAKE} use-supplied"));
         }
-        Some(learn_command(Some(&source_of(&self.root)?), &self.root, &lab.name, Some("all")))
+        let source = source_of(self.root.path())?;
+        Some(learn_command(Some(source.path()), self.root.path(), &lab.name, Some("all")))
     }
 
     /// Returns the location of the staff's version of the crate `name`. Returns `None` unless the handout says that

@@ -1,9 +1,9 @@
 //! Finds the dependencies that a student has added or replaced. Grading uses the staff's manifests instead.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::{fmt, fs};
 
+use labbase::Root;
 use serde::Deserialize;
 use toml::Value;
 
@@ -71,7 +71,7 @@ pub fn declared(manifest: &str) -> BTreeSet<String> {
 }
 
 impl Manifest {
-    fn read(root: &Path, name: &str) -> Manifest {
+    fn read(root: &Root, name: &str) -> Manifest {
         // Errors can be ignored here, because Cargo reports an unreadable manifest.
         let text = fs::read_to_string(root.join(name).join("Cargo.toml")).unwrap_or_default();
         toml::from_str(&text).unwrap_or_default()
@@ -93,7 +93,7 @@ impl Manifest {
 
 /// Returns the dependencies that were added to these crates since they were handed out, or that replace a simulated
 /// crate. The staff's workspace has no record of a handout, so there only those that escape the simulation count.
-pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
+pub fn added(root: &Root, crates: &[&str]) -> Vec<Added> {
     let shared = Manifest::read(root, "").workspace.unwrap_or_default().dependencies;
     let mut added = Vec::new();
     for owner in crates {
@@ -133,7 +133,7 @@ pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
 }
 
 /// Returns `true` if the crate's manifest builds the finished solution in `supplied/` instead of the student's `src/`.
-pub fn builds_supplied(root: &Path, name: &str) -> bool {
+pub fn builds_supplied(root: &Root, name: &str) -> bool {
     let library = Manifest::read(root, name).lib;
     library
         .as_ref()

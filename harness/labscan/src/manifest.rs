@@ -2,11 +2,10 @@
 
 mod stored;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 
-use labbase::About;
+use labbase::{About, LABS, Root};
 use serde::Deserialize;
 
 use crate::allowed::Allowance;
@@ -14,7 +13,7 @@ use crate::allowed::Allowance;
 /// Maximum size of a manifest, in MiB.
 const MAX_MIB: usize = 1;
 
-/// A lab's manifest. Its paths are relative to the workspace root.
+/// A lab's manifest. Its paths are those of a lab folder, which [`Root::join`] finds in any workspace.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -194,13 +193,14 @@ impl Lab {
 /// # Errors
 ///
 /// Returns an error that names the file if a manifest is unreadable or invalid.
-pub fn read_all(root: &Path) -> Result<Vec<Lab>, String> {
+pub fn read_all(root: &Root) -> Result<Vec<Lab>, String> {
+    let top = root.path();
+    let entries = fs::read_dir(top).map_err(|error| format!("{}: {error}", top.display()))?;
+    let entries = entries.chain(fs::read_dir(top.join(LABS)).into_iter().flatten()).flatten();
     let mut labs = Vec::new();
-    for entry in
-        fs::read_dir(root).map_err(|error| format!("{}: {error}", root.display()))?.flatten()
+    for folder in BTreeSet::from_iter(entries.map(|entry| entry.file_name().display().to_string()))
     {
-        let (folder, file) =
-            (entry.file_name().display().to_string(), entry.path().join("lab.toml"));
+        let file = root.join(&folder).join("lab.toml");
         if file.is_file() {
             let text = labbase::read_text_within(&file, MAX_MIB);
             labs.push(Lab::parse(

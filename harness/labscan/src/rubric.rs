@@ -3,9 +3,9 @@
 //! The grader derives the rubric from `grade.toml`. A handout stores it in [`FILE`], without the hidden tests' entries.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use labbase::About;
+use labbase::{About, Root};
 use serde::{Deserialize, Serialize};
 
 use crate::finding::{Kind, Objection};
@@ -78,7 +78,7 @@ impl Default for Limits {
 
 impl Rubric {
     /// Returns the path of a workspace's rubric file, if it has one.
-    pub fn locate(root: &Path) -> Option<PathBuf> {
+    pub fn locate(root: &Root) -> Option<PathBuf> {
         [FILE, "grade.toml"].into_iter().map(|file| root.join(file)).find(|file| file.exists())
     }
 

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{io, process};
 
+use labbase::Root;
+
 use crate::manifest::Lab;
 
 /// A checksum of each source file and manifest of some labs, as they were at one moment.
@@ -18,7 +20,7 @@ pub struct Sources(BTreeMap<PathBuf, String>);
 
 impl Sources {
     /// Reads the files of the labs' crates, including their supplied versions, and of their tests.
-    pub fn read<'a>(root: &Path, labs: impl IntoIterator<Item = &'a Lab>) -> Sources {
+    pub fn read<'a>(root: &Root, labs: impl IntoIterator<Item = &'a Lab>) -> Sources {
         let mut files = BTreeSet::from([root.join("Cargo.toml")]);
         for lab in labs {
             let (crates, tests) =
@@ -30,7 +32,8 @@ impl Sources {
         }
         let with_checksum = |file: PathBuf| {
             let hasher = BuildHasherDefault::<DefaultHasher>::new();
-            let checksum = hasher.hash_one((file.strip_prefix(root).ok(), fs::read(&file).ok()?));
+            let checksum =
+                hasher.hash_one((file.strip_prefix(root.path()).ok(), fs::read(&file).ok()?));
             Some((file, format!("{checksum}\n")))
         };
         // An unreadable file is no source. Emacs marks a file with unsaved edits by a dangling link, such as `.#lib.rs`.

@@ -181,6 +181,8 @@ fn list(heading: &str, mut entries: Vec<String>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use labbase::Root;
+
     use std::fs;
 
     use super::*;
@@ -189,8 +191,8 @@ mod tests {
 
     /// Runs `warning` on a single test that belongs to `part`. The scan cache is enabled.
     fn check(root: &Path, part: &str, policy: &str) -> Warning {
-        let labs = manifest::read_all(root).unwrap();
-        let course = Course { root: root.into(), labs, rubric: Rubric::parse(policy).unwrap() };
+        let labs = manifest::read_all(&Root::new(root)).unwrap();
+        let course = Course { root: Root::new(root), labs, rubric: Rubric::parse(policy).unwrap() };
         let (test, lab, title) = Default::default();
         let about = About { test, lab, part: part.into(), title, points: 1 };
         let cache = Cache { program: &root.join("program"), seeds_hashers: true };
@@ -270,8 +272,8 @@ mod tests {
         let said = check(root, "1A", "").text;
         assert!(said.contains("labfs") && !said.contains("Persister"), "{said}");
 
-        let labs = manifest::read_all(root).unwrap();
-        let course = Course { root: root.into(), labs, rubric: Rubric::default() };
+        let labs = manifest::read_all(&Root::new(root)).unwrap();
+        let course = Course { root: Root::new(root), labs, rubric: Rubric::default() };
         let skip = course.command_to_skip(&"1A".into(), &"2A".into());
         assert_eq!(skip, Some(format!("{MAKE} use-supplied")));
         for name in ["a", "b"] {

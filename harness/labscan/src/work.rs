@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
+use labbase::Root;
+
 use crate::outline::Outlines;
 use crate::{Files, is_source_of, modules};
 
@@ -70,7 +72,7 @@ impl Work {
     /// # Errors
     ///
     /// Returns an error that names the file or folder if one cannot be read.
-    pub fn read(root: &Path, crates: &[&str]) -> io::Result<Work> {
+    pub fn read(root: &Root, crates: &[&str]) -> io::Result<Work> {
         let (sources, others) = Work::read_sources(root, crates)?;
         let mut work = Work::of(sources, crates);
         work.ignored.extend(others);
@@ -80,7 +82,7 @@ impl Work {
     /// Reads the Rust files of these crates without parsing them. Also returns the paths of the other files, each with
     /// the reason why it is ignored.
     pub(crate) fn read_sources(
-        root: &Path,
+        root: &Root,
         crates: &[&str],
     ) -> io::Result<(Sources, BTreeMap<String, String>)> {
         let mut sources = Sources::new();

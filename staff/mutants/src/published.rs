@@ -1,9 +1,9 @@
 //! The counts that the README and `docs/figures.md` publish. `make mutants` updates them together with the tables.
 
 use std::fs;
-use std::path::Path;
 
 use anyhow::Result;
+use labworkspace::files::workspace::Root;
 
 use crate::mutant::Mutant;
 use crate::table::{self, Counts};
@@ -14,7 +14,7 @@ const PAGES: [&str; 2] = ["README.md", "docs/figures.md"];
 const TOTAL: &str = " bugs](docs/figures.md#known-bugs)";
 
 /// Updates the pages. A course may have removed a page, a row or the link.
-pub(crate) fn write(root: &Path, all: &[Mutant]) -> Result<()> {
+pub(crate) fn write(root: &Root, all: &[Mutant]) -> Result<()> {
     let counts = counts(root, all)?;
     for page in PAGES.map(|page| root.join(page)) {
         if let Ok(text) = fs::read_to_string(&page) {
@@ -25,7 +25,7 @@ pub(crate) fn write(root: &Path, all: &[Mutant]) -> Result<()> {
 }
 
 /// Returns each folder of patches, with its counts.
-fn counts<'a>(root: &Path, all: &'a [Mutant]) -> Result<Vec<(&'a str, Counts)>> {
+fn counts<'a>(root: &Root, all: &'a [Mutant]) -> Result<Vec<(&'a str, Counts)>> {
     let of_folder = |all: &'a [Mutant]| {
         let home = all[0].lab.mutants.as_str();
         let matrix = fs::read_to_string(root.join(home).join("MATRIX.csv")).unwrap_or_default();
@@ -37,7 +37,7 @@ fn counts<'a>(root: &Path, all: &'a [Mutant]) -> Result<Vec<(&'a str, Counts)>> 
 fn updated(page: &str, counts: &[(&str, Counts)]) -> String {
     let mut page = page.to_owned();
     for (home, Counts { caught, bugs, lowest_rate, hollow, correct }) in counts {
-        let link = format!("](../{home}/TABLE.md) |");
+        let link = format!("/{home}/TABLE.md) |");
         if let Some(start) = page.find(&link).map(|at| at + link.len()) {
             let end = page[start..].find(['\r', '\n']).map_or(page.len(), |at| start + at);
             let cells = format!(" {caught} of {bugs} | {lowest_rate} % | {hollow} | {correct} |");
@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn the_published_counts_are_current() -> Result<()> {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let root = Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
         let all = Mutant::read_all(&root, &Labs::read(&root)?)?;
         let mut counts = counts(&root, &all)?;
         let pages = PAGES.map(|page| fs::read_to_string(root.join(page)).unwrap());

@@ -37,7 +37,7 @@ impl Folder {
 
     /// Returns the checkout under test.
     pub fn workspace() -> Folder {
-        let path = env::var_os("E2E_WORKSPACE").map_or_else(|| root().to_owned(), PathBuf::from);
+        let path = env::var_os("E2E_WORKSPACE").map_or_else(|| root().path().into(), PathBuf::from);
         Folder(fs::canonicalize(path).unwrap())
     }
 

@@ -13,14 +13,20 @@ mod output;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 use std::{env, fs};
+
+use labbase::Root;
 
 pub use self::folder::{Edit, Folder, TIMEOUT, environment};
 pub use self::output::{Output, printed, report, text, unwrapped, words};
 
 /// Returns the root of this checkout.
-pub fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
+pub fn root() -> &'static Root {
+    static ROOT: LazyLock<Root> = LazyLock::new(|| {
+        Root::new(Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap())
+    });
+    &ROOT
 }
 
 /// Returns the folder of a release's fixtures.

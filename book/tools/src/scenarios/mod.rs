@@ -26,6 +26,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use labrecord::Root;
 use play::about;
 use scenario::Scenario;
 
@@ -53,7 +54,7 @@ pub(crate) enum Action {
     Play { name: String },
 }
 
-pub(crate) fn run(root: &Path, action: &Action) -> Result<(), String> {
+pub(crate) fn run(root: &Root, action: &Action) -> Result<(), String> {
     match action {
         Action::Draw => draw(root),
         Action::Pages { folder } => pages(folder),
@@ -62,7 +63,7 @@ pub(crate) fn run(root: &Path, action: &Action) -> Result<(), String> {
     }
 }
 
-fn draw(root: &Path) -> Result<(), String> {
+fn draw(root: &Root) -> Result<(), String> {
     for scenario in &ALL {
         for (file, svg) in drawn(scenario)?.1 {
             write(&root.join("book/figures/runs").join(file), &svg)?;

@@ -1,16 +1,17 @@
 //! The advice in failure reports agrees with the book and with the testers.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::{env, fs};
 
+use labrecord::Root;
 use regex::Regex;
 use walkdir::WalkDir;
 
 const TABLE: &str = "harness/labrecord/src/advice/symptoms.tsv";
 
 fn path(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
+    Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join(file)
 }
 
 fn read(file: &str) -> String {

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use anyhow::Result;
+use labbase::Root;
 use labworkspace::cargo;
 use labworkspace::files::scratch;
 
@@ -16,10 +17,13 @@ const BUILD: &str = "target/learn";
 
 /// Copies this program's build artifacts into the lab folder. Does nothing if the lab folder already has a target
 /// folder. Errors are ignored: without the copy, cargo just compiles the libraries again.
-pub(super) fn pass_on(root: &Path, folder: &Path) {
+pub(super) fn pass_on(root: &Root, folder: &Path) {
     let (build, target) = (root.join(BUILD), folder.join("target"));
     let Ok(program) = env::current_exe() else { return };
-    if !program.starts_with(&build) || cargo::target(folder) != target || target.exists() {
+    if !program.starts_with(&build)
+        || cargo::target(&Root::new(folder)) != target
+        || target.exists()
+    {
         return;
     }
     // Cargo would not notice a truncated file, so copy under a temporary name and rename when done.

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use labrecord::{Cause, Record, RunRecord};
+use labrecord::{Cause, Record, Root, RunRecord};
 
 use crate::files::workspace;
 use crate::labs::Labs;
@@ -17,14 +17,15 @@ use crate::testing::trial::run_each;
 const MAX_FAIL_SECONDS: f64 = 5.0;
 
 /// Checks the handout in `folder`, building in the target folder of the workspace at `root`.
-pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
+pub(super) fn check(root: &Root, folder: &Path) -> Result<()> {
     // Build in the staff workspace's target folder, to reuse the dependencies that are already compiled. The handout's
     // crates have different version numbers from the workspace's, so their artifacts do not collide.
     let target = std::path::absolute(cargo::target(root))?;
     let target = target.to_str().context("the target folder's name is not UTF-8")?;
     let mut env = vec![("RUSTDOCFLAGS", "-D warnings")];
     env.extend(cargo::FOLDERS.map(|name| (name, target)));
-    let labs = Labs::read(folder)?;
+    let build = Build { root: Root::new(folder) };
+    let labs = Labs::read(&build.root)?;
     // Lint only the lab crates and their tests. The rest is the same as in the staff workspace, where `make lint`
     // checks it.
     let mut skeleton = vec!["--locked", "--quiet", "--no-deps"];
@@ -39,7 +40,6 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
     drop(linting);
     print("no warnings from rustfmt, clippy and rustdoc\n");
 
-    let build = Build { root: folder.to_owned() };
     let mut records = Vec::new();
     for lab in labs.binaries() {
         let binary = build.tests_in(lab, Path::new(target))?;

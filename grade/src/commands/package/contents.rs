@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use humantime::format_duration;
 use lablearn::handout::Reader;
+use labrecord::Root;
 
 use super::selection::Selection;
 use super::vendor::vendor;
@@ -21,7 +22,7 @@ use crate::testing::cargo;
 pub(super) const VERSION: &str = "2";
 
 pub(super) struct Package {
-    root: PathBuf,
+    root: Root,
     /// The files of the staff's workspace.
     staff: Files,
     /// The labs of the course, and those that the filters name. Every workspace has them all, as the handout does.
@@ -61,7 +62,7 @@ pub(super) struct Seconds {
 
 impl Package {
     pub(super) fn new(
-        root: PathBuf,
+        root: Root,
         secret: String,
         assignment: Option<&str>,
         mut tests: Vec<String>,

@@ -3,10 +3,9 @@
 //! The staff's file may name labs and tests that a package lacks, and its grader would refuse them. So a package gets a
 //! file of its own, with only the settings that apply, and without comments or the deadlines of the term.
 
-use std::path::Path;
-
 use anyhow::{Context as _, Result, ensure};
 use lablearn::handout::Reader;
+use labrecord::Root;
 use serde_json::{Value, json};
 
 use crate::class::grade::rounded;
@@ -31,7 +30,7 @@ pub(super) struct Selection {
 impl Selection {
     /// Checks the policy and the filters against the tests that `reader` gets, and prints what is graded.
     pub(super) fn new(
-        root: &Path,
+        root: &Root,
         labs: &Labs,
         filters: &[String],
         reader: Reader,

@@ -1,8 +1,7 @@
 //! Determines what a grading run covers: either a course assignment, or the labs and tests selected by flags.
 
-use std::path::Path;
-
 use anyhow::{Result, ensure};
+use labrecord::Root;
 
 use super::Options;
 use crate::labs::{Choice, Labs};
@@ -22,7 +21,7 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    pub(super) fn new(options: &Options, root: &Path, all: Labs) -> Result<Scope> {
+    pub(super) fn new(options: &Options, root: &Root, all: Labs) -> Result<Scope> {
         let (file, named) = (options.policy.as_deref(), options.tables.assignment.as_deref());
         let mut choice = Choice::find(file, root)?;
         // When a platform such as Gradescope grades a single submission, ignore the policy's assignments unless

@@ -16,7 +16,7 @@ use crate::print::print;
 
 pub fn run(root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
-    let (files, labs) = (workspace::read(&root)?, Labs::read(&root)?);
+    let (files, labs) = (workspace::as_handed_out(&root)?, Labs::read(&root)?);
     let (book, theme) = (root.join("target/book"), root.join("book/theme"));
     fs::create_dir_all(book.join("runs")).with_context(|| book.display().to_string())?;
 

@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::Stop;
+use labrecord::{Root, Stop};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Labs, crates_of};
 
@@ -53,7 +53,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let Some(debugger) = debugger else { return Ok(ExitCode::SUCCESS) };
 
     let mut command = Command::new(&debugger);
-    command.current_dir(&root).args((!options.ex.is_empty()).then_some("--batch"));
+    command.current_dir(&root.path()).args((!options.ex.is_empty()).then_some("--batch"));
     let commands = std::iter::once("run").chain(options.ex.iter().map(String::as_str));
     if debugger.ends_with("gdb") {
         command.args(["--quiet", "-x"]).arg(folder.join(scripts::GDB));
@@ -96,7 +96,7 @@ fn find(wanted: Option<&str>) -> Result<String> {
 
 /// Builds the test with optimization disabled for the students' crates. Cargo stores this build separately from the
 /// normal one, and reuses the harness crates that are already compiled.
-fn build(request: &Request, root: &Path) -> Result<TestBinary> {
+fn build(request: &Request, root: &Root) -> Result<TestBinary> {
     let labs = Labs::read(root)?.narrowed_to(std::slice::from_ref(&request.test));
     sources::refresh(root, &labs);
     let build = Build { root: root.to_owned() };

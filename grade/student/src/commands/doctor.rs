@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use labrecord::{About, RunRecord, Verdict};
+use labrecord::{About, Root, RunRecord, Verdict};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 use labworkspace::release;
@@ -44,7 +44,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
 }
 
 /// Like [`run`], but also reports the results of the checks in `more`, which is called with the workspace root.
-pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<ExitCode> {
+pub fn run_with(root: &Path, more: fn(&Root) -> Result<Vec<Finding>>) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let jobs = parallel::jobs(None);
     let mut works = true;

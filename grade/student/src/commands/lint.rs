@@ -61,7 +61,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             print(&format!("---- {heading} ----\n\n{text}"));
         }
     }
-    let is_accepted = scan::check(&build.root)? != Action::Reject;
+    let is_accepted = scan::check(build.root.path())? != Action::Reject;
     if !is_accepted || !clippy.status.success() || !bypasses.is_empty() {
         return Ok(ExitCode::FAILURE);
     }

@@ -128,7 +128,7 @@ fn pack(out: &Path, root: &Path) -> Result<(Course, Outcome)> {
         labs.written().join("/src or ")
     );
 
-    let present = workspace::read(&root)?;
+    let present = workspace::read(root.path())?;
     let untouched = changes::untouched_crates(&root, &pristine, &present, &labs);
     submission.files = workspace::sources(&submission.files, &handed_in(&labs, &untouched));
 

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
-use labrecord::words;
+use labrecord::{Root, words};
 use labscan::course::supplied_reminder;
 use labscan::dependencies::builds_supplied;
 use labworkspace::files::workspace;
@@ -68,14 +68,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 }
 
 /// Returns the crates that are currently switched to their supplied version.
-pub(crate) fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
+pub(crate) fn in_use<'a>(root: &Root, labs: &'a Labs) -> Vec<&'a str> {
     let mut crates = crates_of(labs.all());
     crates.retain(|name| builds_supplied(root, name));
     crates
 }
 
 /// Prints a reminder if supplied crates are in use.
-pub(crate) fn remind(root: &Path, labs: &Labs) {
+pub(crate) fn remind(root: &Root, labs: &Labs) {
     eprint!("{}", supplied_reminder(root, labs.all()).unwrap_or_default());
 }
 

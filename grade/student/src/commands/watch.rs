@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use console::Term;
-use labrecord::{RenderOptions, Seed};
+use labrecord::{RenderOptions, Root, Seed};
 use labscan::sources::Sources;
 use labsupervisor::reported;
 use labworkspace::files::workspace;
@@ -89,7 +89,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 }
 
 /// Returns the part that the user named, or else all parts that the student writes, in the order of the course.
-fn parts<'a>(labs: &'a Labs, named: Option<&str>, root: &Path) -> Result<Vec<Part<'a>>> {
+fn parts<'a>(labs: &'a Labs, named: Option<&str>, root: &Root) -> Result<Vec<Part<'a>>> {
     let supplied = switch::in_use(root, labs);
     let mut parts = Vec::new();
     for lab in labs.chosen() {
@@ -155,7 +155,7 @@ impl Watch<'_> {
             None => vec![part.name.to_owned()],
         };
         say(&format!("Testing {}", filter[0]))?;
-        let mut arguments = cargo::arguments(part.lab);
+        let mut arguments = cargo::arguments(&self.build.root, part.lab);
         arguments.retain(|argument| argument != "--no-run");
         let mut cargo = self.build.command_with(&arguments);
         cargo.arg("--").args(filter).envs(&self.variables);

@@ -1,9 +1,9 @@
 //! Makes builds use the sources as they are now, whatever their modification times.
 
 use std::fs;
-use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use labrecord::Root;
 use labscan::sources::Sources;
 use labworkspace::labs::{Lab, Labs};
 
@@ -11,7 +11,7 @@ use super::cargo::{self, Build};
 use super::suite::TestBinary;
 
 /// Makes the next build notice every change since the last command. Returns the sources that it will then use.
-pub(crate) fn refresh(root: &Path, labs: &Labs) -> Sources {
+pub(crate) fn refresh(root: &Root, labs: &Labs) -> Sources {
     let sources = Sources::read(root, labs.all());
     sources.touch_changed(&cargo::target(root));
     sources

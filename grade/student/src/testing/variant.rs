@@ -8,6 +8,7 @@ use std::fs::{self, File, FileTimes};
 use std::path::Path;
 
 use anyhow::Result;
+use labrecord::Root;
 use labworkspace::files::{Files, workspace};
 use labworkspace::labs::packages::Packages;
 use labworkspace::labs::{Lab, Labs, crates_of};
@@ -16,14 +17,14 @@ use super::cargo::{self, Build};
 use super::suite::TestBinary;
 
 /// Builds a lab's tests from `files`. Most of these files should be unchanged copies from the workspace at `root`.
-pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<TestBinary> {
+pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Root) -> Result<TestBinary> {
     let target = std::path::absolute(cargo::target(root))?;
-    let copy = Build { root: target.join("variant") };
+    let copy = Build { root: Root::new(target.join("variant")) };
     // Another command must not replace the files during the build.
     fs::create_dir_all(&target)?;
     let lock = File::create(target.join("variant.lock"))?;
     let _ = lock.lock(); // some file systems have no locks
-    workspace::write(files, &copy.root)?;
+    workspace::write(files, copy.root.path())?;
 
     let packages = Packages::of(files)?.0;
     // The folders are sorted, so the last one that contains a path is the innermost package.

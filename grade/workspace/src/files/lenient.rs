@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use labbase::Root;
 use serde::de::DeserializeOwned;
 
 use super::text;
@@ -11,7 +12,7 @@ use super::text;
 /// default policy if no file was given and the workspace has none.
 pub fn find<T: Default>(
     file: Option<&Path>,
-    root: &Path,
+    root: &Root,
     parse: impl FnOnce(&str) -> Result<T>,
 ) -> Result<T> {
     let usual = root.join("grade.toml");

@@ -1,6 +1,7 @@
 //! File helpers shared by the command-line tools: atomic writes, temporary folders, archives and text decoding.
 
 pub mod edits;
+mod layout;
 pub mod lenient;
 pub mod scratch;
 pub mod tarball;

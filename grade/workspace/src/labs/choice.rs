@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
+use labbase::Root;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::files::lenient;
@@ -27,7 +28,7 @@ pub struct Choice {
 impl Choice {
     /// Reads the choice from the policy `file` or, if that is `None`, from `grade.toml` in the workspace at `root`.
     /// Returns the default choice if no file was given and the workspace has none.
-    pub fn find(file: Option<&Path>, root: &Path) -> Result<Choice> {
+    pub fn find(file: Option<&Path>, root: &Root) -> Result<Choice> {
         lenient::find(file, root, Choice::parse)
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, io, thread};
 
+use labrecord::Root;
 use labscan::manifest::Lab;
 use labsupervisor::arguments::{self, Arguments};
 use serde::Deserialize;
@@ -68,7 +69,7 @@ impl Program {
     }
 
     /// Builds the binary and runs it with this process's arguments. Returns `true` if its tests pass.
-    pub(super) fn run(&self, root: &Path) -> io::Result<bool> {
+    pub(super) fn run(&self, root: &Root) -> io::Result<bool> {
         let mut cargo = cargo_test(&root.join(&self.folder))?;
         let (stdin, _open_while_this_lives) = io::pipe()?;
         cargo.stdin(stdin).args([&self.target, "--"]).args(arguments::words());
@@ -83,7 +84,7 @@ impl Program {
     }
 
     /// Returns the names of the binary's tests, ignoring the filters.
-    pub(super) fn list(&self, root: &Path, arguments: &Arguments) -> io::Result<Vec<String>> {
+    pub(super) fn list(&self, root: &Root, arguments: &Arguments) -> io::Result<Vec<String>> {
         list(cargo_test(&root.join(&self.folder))?.arg(&self.target), arguments)
     }
 }
@@ -95,7 +96,7 @@ pub(super) fn package_has(filter: &str, package: &Path, arguments: &Arguments) -
 }
 
 /// Returns the folder of every package in the workspace.
-pub(super) fn members(root: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn members(root: &Root) -> io::Result<Vec<PathBuf>> {
     #[derive(Deserialize)]
     struct Metadata {
         packages: Vec<Package>,
@@ -106,7 +107,7 @@ pub(super) fn members(root: &Path) -> io::Result<Vec<PathBuf>> {
     }
 
     let arguments = ["metadata", "--no-deps", "--format-version=1"];
-    let output = cargo().current_dir(root).args(arguments).output()?;
+    let output = cargo().current_dir(root.path()).args(arguments).output()?;
     let metadata: Metadata = serde_json::from_slice(&output.stdout)?;
     Ok(metadata
         .packages
@@ -134,7 +135,7 @@ fn list(cargo: &mut Command, arguments: &Arguments) -> io::Result<Vec<String>> {
 /// Returns a `cargo test` command for a package, using the same profile and target directory as this binary.
 fn cargo_test(package: &Path) -> io::Result<Command> {
     let mut cargo = cargo();
-    cargo.current_dir(labrun::workspace()).env(PASSED_ON, "yes");
+    cargo.current_dir(labrun::workspace().path()).env(PASSED_ON, "yes");
     cargo.args(["test", "--manifest-path"]).arg(package.join("Cargo.toml"));
     let program = env::current_exe()?;
     if let Some((profile, target)) =

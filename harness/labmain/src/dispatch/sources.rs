@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::Path;
 
+use labrecord::Root;
 use labscan::manifest::Lab;
 use labscan::sources::rust_files;
 use labscan::syntax::{tokenize, with_parser_stack};
@@ -22,7 +23,7 @@ pub(super) struct Listing {
 }
 
 /// Returns a lab's graded tests, along with any other tests outside `src` in the same package.
-pub(super) fn of_lab(root: &Path, lab: &Lab) -> Listing {
+pub(super) fn of_lab(root: &Root, lab: &Lab) -> Listing {
     let package = root.join(&lab.tests);
     let mut tests = Vec::new();
     for file in rust_files(&package).iter().filter(|file| !file.starts_with(package.join("src"))) {
@@ -34,7 +35,7 @@ pub(super) fn of_lab(root: &Path, lab: &Lab) -> Listing {
 }
 
 /// Returns a package's targets that contain tests. The candidates are its library and each file in `tests`.
-pub(super) fn of_package(root: &Path, folder: &str) -> Vec<Listing> {
+pub(super) fn of_package(root: &Root, folder: &str) -> Vec<Listing> {
     let listing =
         |target, tests| Listing { program: Program { folder: folder.to_owned(), target }, tests };
     let (src, tests) = (root.join(folder).join("src"), root.join(folder).join("tests"));
@@ -50,7 +51,7 @@ pub(super) fn of_package(root: &Path, folder: &str) -> Vec<Listing> {
 }
 
 /// Returns `true` if the lab's crates still contain a `todo!` for the lab's first part.
-pub(super) fn is_unwritten(root: &Path, lab: &Lab) -> bool {
+pub(super) fn is_unwritten(root: &Root, lab: &Lab) -> bool {
     let files = lab.crates.iter().flat_map(|name| rust_files(&root.join(name).join("src")));
     let mut texts = files.flat_map(fs::read_to_string);
     texts.any(|text| {

@@ -1,5 +1,6 @@
 use std::path::Path;
 
+use labrecord::Root;
 use labscan::manifest;
 
 use super::*;
@@ -7,7 +8,7 @@ use super::*;
 /// Routes a command line as a test binary would. `folder` is the binary's folder, and `own` lists the binary's tests.
 /// Returns the other binaries that would run, or the error message.
 fn route(folder: &str, own: &[&str], line: &str) -> String {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned();
+    let root = Root::new(Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap());
     let workspace =
         Workspace { labs: manifest::read_all(&root).unwrap(), here: root.join(folder), root };
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();

@@ -3,6 +3,7 @@
 use std::env;
 use std::path::PathBuf;
 
+use labrecord::Root;
 use labscan::manifest::{self, Lab};
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
@@ -13,7 +14,7 @@ use crate::exit::Result;
 use crate::functions;
 
 pub(super) struct Workspace {
-    pub(super) root: PathBuf,
+    pub(super) root: Root,
     pub(super) labs: Vec<Lab>,
     /// The directory of this binary's package. Cargo starts the binary in this directory.
     pub(super) here: PathBuf,
@@ -149,8 +150,9 @@ impl Workspace {
             return None;
         }
         let members = cargo::members(&self.root).ok()?;
-        let folders =
-            members.iter().filter_map(|member| member.strip_prefix(&self.root).ok()?.to_str());
+        let folders = members
+            .iter()
+            .filter_map(|member| member.strip_prefix(&self.root.path()).ok()?.to_str());
         folders
             .flat_map(|folder| sources::of_package(&self.root, folder))
             .find(|listing| listing.tests.iter().any(|test| arguments.matches(filter, test)))

@@ -4,10 +4,9 @@
 //! the part's other `todo!`s as links that an editor can follow.
 
 use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
-use labrecord::Cause;
+use labrecord::{Cause, Root};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
 
@@ -56,7 +55,7 @@ fn part_of(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Lists the remaining `todo!`s for a part, in the form `raft/src/election.rs:61  give the vote`.
-fn list(workspace: &Path, solution: &[&str], part: &str) -> Vec<String> {
+fn list(workspace: &Root, solution: &[&str], part: &str) -> Vec<String> {
     let mut folders: Vec<_> =
         solution.iter().map(|folder| workspace.join(folder).join("src")).collect();
     let mut files = Vec::new();
@@ -74,7 +73,7 @@ fn list(workspace: &Path, solution: &[&str], part: &str) -> Vec<String> {
     let mut places = Vec::new();
     for path in files {
         let Ok(text) = fs::read_to_string(&path) else { continue };
-        let name = artefacts::as_typed(&path, workspace);
+        let name = artefacts::as_typed(&path, workspace.path());
         places.extend(list_file(&name, &text, part));
     }
     places

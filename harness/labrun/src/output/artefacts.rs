@@ -5,7 +5,7 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use labrecord::Seed;
+use labrecord::{Root, Seed};
 use labrt::place::with_slashes;
 use labsupervisor::remembered::{self, Remembered, stem};
 use labsupervisor::variables::Values;
@@ -54,7 +54,7 @@ fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
     let path = folder.join(format!("{}-{seed}.{ending}", stem(test)));
     let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&path, contents));
     match written {
-        Ok(()) => as_typed(&path, &workspace()),
+        Ok(()) => as_typed(&path, workspace().path()),
         Err(error) => format!("{} was not written: {error}", path.display()),
     }
 }
@@ -67,15 +67,15 @@ pub(crate) fn as_typed(path: &Path, workspace: &Path) -> String {
 /// Resolves a user-supplied path relative to the workspace root. The current directory would be the wrong base, because
 /// cargo runs each test in its package's directory.
 pub(crate) fn place(path: &Path) -> PathBuf {
-    workspace().join(path)
+    workspace().path().join(path)
 }
 
 /// Returns the root of the workspace that contains the current directory. Outside a workspace, returns the current
 /// directory.
-pub fn workspace() -> PathBuf {
+pub fn workspace() -> Root {
     let here = env::current_dir().unwrap_or_default();
     let is_workspace = |path: &&Path| path.join("Cargo.lock").exists();
-    here.ancestors().find(is_workspace).unwrap_or(&here).to_path_buf()
+    Root::new(here.ancestors().find(is_workspace).unwrap_or(&here))
 }
 
 /// Returns the directory to which this test binary writes timelines, replay files and other output.

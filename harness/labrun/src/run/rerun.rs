@@ -64,7 +64,7 @@ fn this_program() -> String {
     } else if program.with_file_name("").ends_with("examples") {
         format!("cargo run{release} --example {name}")
     } else {
-        shell::quoted(&artefacts::as_typed(&program, &artefacts::workspace()))
+        shell::quoted(&artefacts::as_typed(&program, artefacts::workspace().path()))
     }
 }
 

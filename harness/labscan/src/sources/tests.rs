@@ -3,7 +3,7 @@ use super::*;
 fn read(root: &Path) -> Sources {
     let lab =
         "name = '3'\ntitle = ''\nparts = []\ncrates = ['raft']\ntests = 'tests'\nbinary = 'lab'";
-    Sources::read(root, [&toml::from_str(lab).unwrap()])
+    Sources::read(&Root::new(root), [&toml::from_str(lab).unwrap()])
 }
 
 #[test]

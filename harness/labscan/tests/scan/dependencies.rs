@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use labbase::Root;
 use labrecord::About;
 use labscan::course::{Course, SELF_STUDY};
 use labscan::rubric::Rubric;
@@ -10,8 +11,8 @@ use labscan::simulated::check_testers;
 use labscan::{Warning, manifest, warning};
 
 fn check(root: &Path) -> Warning {
-    let labs = manifest::read_all(root).unwrap();
-    let course = Course { root: root.into(), labs, rubric: Rubric::default() };
+    let labs = manifest::read_all(&Root::new(root)).unwrap();
+    let course = Course { root: Root::new(root), labs, rubric: Rubric::default() };
     let (test, lab, title) = Default::default();
     warning(
         &course,
@@ -106,6 +107,6 @@ fn what_grading_has_under_another_spelling_is_not_reported() {
         rand = { workspace = true, features = ['thread_rng'] }
         serde = { workspace = true, features = ['rc', 'unstable'] }";
     fs::write(root.join("a/Cargo.toml"), own).unwrap();
-    let added = labscan::dependencies::added(root, &["a"]);
+    let added = labscan::dependencies::added(&Root::new(root), &["a"]);
     assert_eq!(Vec::from_iter(added.iter().map(|added| &added.name)), ["serde/unstable"]);
 }

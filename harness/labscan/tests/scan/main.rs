@@ -10,8 +10,7 @@ mod statics;
 mod test_only;
 mod waits;
 
-use std::path::Path;
-
+use labbase::Root;
 use labscan::Files;
 use labscan::allowed::Allowance;
 use labscan::manifest::{self, Lab};
@@ -23,7 +22,8 @@ fn files<const N: usize>(files: [(&str, &str); N]) -> Files {
 
 /// Returns what these labs of the workspace allow.
 fn allowances(names: &[&str]) -> Vec<Allowance> {
-    let labs = manifest::read_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
+    let labs =
+        manifest::read_all(&Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))).unwrap();
     labs.iter().filter(|lab| names.contains(&&*lab.name)).map(Lab::allowance).collect()
 }
 
@@ -339,7 +339,7 @@ fn unresolvable_code_is_flagged_for_review() {
 /// scan does not notice when code uses it through `use labrt::*`.
 #[test]
 fn each_module_of_labrt_is_allowed_or_forbidden() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
     let text = std::fs::read_to_string(root.join("labrt/src/lib.rs")).unwrap();
     for module in text.lines().filter_map(|line| line.strip_prefix("pub mod ")) {
         assert_eq!(

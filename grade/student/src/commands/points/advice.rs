@@ -4,7 +4,7 @@ use std::path::{MAIN_SEPARATOR, Path};
 
 use labrecord::shell::{self, MAKE};
 use labrecord::standing::failures_in_order;
-use labrecord::{RunRecord, words};
+use labrecord::{Root, RunRecord, words};
 use labscan::course::{Course, learn_command};
 use labscan::dependencies::{added, correct_advice};
 use labscan::simulated::SIMULATED;
@@ -82,7 +82,7 @@ pub(super) fn is_finished(part: &str, required: &[&Test]) -> bool {
 }
 
 /// Returns advice on how to work on a failing part. `first` is the failure in that part that should be fixed first.
-fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> String {
+fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Root) -> String {
     let (part, test) = (&first.part, &first.test);
     let tests = tests.iter().filter(|test| test.mark.about.part == *part);
     let read = page(lab, part, root).map(|page| format!("  read       {page}\n"));
@@ -105,7 +105,7 @@ fn excerpt(text: &str) -> String {
 
 /// Returns the path of the book page to read for a part, or `None` if it is missing. For a lab's first part, or a part
 /// with no page of its own, this is the lab's first page.
-fn page(lab: &Lab, part: &str, root: &Path) -> Option<String> {
+fn page(lab: &Lab, part: &str, root: &Root) -> Option<String> {
     let book = Path::new("book/en/src");
     let name = format!("{}.md", part.to_lowercase());
     let mut pages = WalkDir::new(root.join(book)).into_iter().flatten();
@@ -113,15 +113,15 @@ fn page(lab: &Lab, part: &str, root: &Path) -> Option<String> {
         Some(own) if part != lab.parts[0] => own.into_path(),
         _ => root.join(book).join(&lab.page),
     };
-    let page = page.strip_prefix(root).ok().filter(|_| page.exists())?;
+    let page = page.strip_prefix(root.path()).ok().filter(|_| page.exists())?;
     Some(page.to_string_lossy().replace(MAIN_SEPARATOR, "/"))
 }
 
 /// Returns a message that says where to find the reference solution for the parts that pass. Returns `None` unless this
 /// folder was created by `grade learn`, because students in a course do not have the reference solution.
-pub(super) fn references(standings: &[Standing], root: &Path) -> Option<String> {
-    let source = workspace::source_of(root)?;
-    Some(standings.iter().filter_map(|standing| reference(standing, &source)).collect())
+pub(super) fn references(standings: &[Standing], root: &Root) -> Option<String> {
+    let source = workspace::source_of(root.path())?;
+    Some(standings.iter().filter_map(|standing| reference(standing, source.path())).collect())
 }
 
 fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String> {
@@ -145,14 +145,14 @@ fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String
 }
 
 /// Returns the command that adds the next lab, if this folder was created by `grade learn` and more labs are available.
-pub(super) fn more_labs(labs: &Labs, root: &Path) -> Option<String> {
-    let source = workspace::source_of(root)?;
+pub(super) fn more_labs(labs: &Labs, root: &Root) -> Option<String> {
+    let source = workspace::source_of(root.path())?;
     let offered = Labs::read(&source).ok()?;
     let offered: Vec<&str> = offered.all().iter().map(|lab| &*lab.name).collect();
     let is_here = |name: &&str| labs.all().iter().any(|lab| lab.name == *name);
     let missing: Vec<&str> = offered.iter().copied().filter(|name| !is_here(name)).collect();
     let later = offered.iter().skip_while(|name| !is_here(name)).find(|name| !is_here(name));
     let next = later.or(missing.first())?;
-    let command = learn_command(Some(&source), root, next, None);
+    let command = learn_command(Some(source.path()), root.path(), next, None);
     Some(format!("more labs ({}): {command}\n", missing.join(", ")))
 }

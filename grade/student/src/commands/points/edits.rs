@@ -2,11 +2,10 @@
 //! the graded one.
 
 use std::fs;
-use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use labrecord::shell::MAKE;
-use labrecord::wrap;
+use labrecord::{Root, wrap};
 use labscan::dependencies;
 use labscan::work::Work;
 use labworkspace::files::workspace::{self, PRISTINE};
@@ -20,7 +19,7 @@ use crate::testing::cargo::CompileError;
 use crate::testing::variant;
 
 pub(super) struct Edits<'a> {
-    root: &'a Path,
+    root: &'a Root,
     /// The labs as the grader will build them, including which crates it replaces with the reference solution.
     labs: Labs,
     pristine: Files,
@@ -29,7 +28,7 @@ pub(super) struct Edits<'a> {
 impl<'a> Edits<'a> {
     /// Loads the pristine copy of the handout to compare against. Returns `None` if the workspace has no such copy,
     /// which means that it is not a handout.
-    pub(super) fn read(root: &'a Path, labs: &Labs) -> Result<Option<Edits<'a>>> {
+    pub(super) fn read(root: &'a Root, labs: &Labs) -> Result<Option<Edits<'a>>> {
         let Ok(packed) = fs::read(root.join(PRISTINE)) else { return Ok(None) };
         let pristine = tarball::unpack(&packed).context(PRISTINE)?;
         Ok(Some(Edits { root, labs: labs.as_announced(), pristine }))

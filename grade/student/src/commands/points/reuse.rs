@@ -6,10 +6,10 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Result;
-use labrecord::{RunRecord, wrap};
+use labrecord::{Root, RunRecord, wrap};
 use labsupervisor::outcome::is_disturbed;
 use labworkspace::files::text::counted;
 use labworkspace::files::{read_json, replace};
@@ -67,16 +67,16 @@ fn reusable_runs(test: &Test) -> Vec<RunRecord> {
 }
 
 /// Returns the line to print next to the score, if any results were `reused`.
-pub(super) fn note(reused: u64, root: &Path) -> Option<String> {
+pub(super) fn note(reused: u64, root: &Root) -> Option<String> {
     let folder = folder(root);
     let note = format!(
         "Reused the results of {}, since the code has not changed. To run every test again, delete {}.",
         counted(reused, "test"),
-        folder.trim_prefix(root).display()
+        folder.trim_prefix(root.path()).display()
     );
     (reused > 0).then(|| wrap(&note, 2) + "\n")
 }
 
-fn folder(root: &Path) -> PathBuf {
+fn folder(root: &Root) -> PathBuf {
     cargo::target(root).join("points")
 }

@@ -3,9 +3,9 @@
 //! The build uses a variant of the workspace in which the other lab's crates are restored to their handout versions.
 
 use std::fs;
-use std::path::Path;
 
 use anyhow::{Context as _, Error, Result};
+use labrecord::Root;
 use labworkspace::files::tarball;
 use labworkspace::files::workspace::{self, PRISTINE};
 use labworkspace::labs::{Lab, Labs, crates_of};
@@ -15,7 +15,7 @@ use crate::testing::suite::TestBinary;
 use crate::testing::variant;
 
 /// Returns `true` if all the compile errors may come from crates that the lab does not use.
-pub(super) fn may_help(error: &Error, lab: &Lab, labs: &Labs, root: &Path) -> bool {
+pub(super) fn may_help(error: &Error, lab: &Lab, labs: &Labs, root: &Root) -> bool {
     let Some(CompileError(errors)) = error.downcast_ref() else { return false };
     let is_broken = |name: &&str| errors.contains(&format!("--> {name}/"));
     !crates_of(labs.used_by([lab])).iter().any(is_broken)
@@ -31,9 +31,9 @@ fn unused<'a>(lab: &Lab, labs: &'a Labs) -> Vec<&'a str> {
     crates
 }
 
-pub(super) fn tests_of(lab: &Lab, labs: &Labs, root: &Path) -> Result<TestBinary> {
+pub(super) fn tests_of(lab: &Lab, labs: &Labs, root: &Root) -> Result<TestBinary> {
     let pristine = tarball::unpack(&fs::read(root.join(PRISTINE))?).context(PRISTINE)?;
     let stand_ins = workspace::sources(&pristine, &unused(lab, labs));
-    let files = workspace::overlay(&workspace::read(root)?, &stand_ins);
+    let files = workspace::overlay(&workspace::read(root.path())?, &stand_ins);
     variant::tests_of(lab, labs, &files, root)
 }

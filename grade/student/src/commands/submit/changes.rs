@@ -1,8 +1,8 @@
 //! Finds the student's changes outside the folders that are submitted.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
+use labrecord::Root;
 use labworkspace::files::edits::is_unedited;
 use labworkspace::files::workspace::{HELD, is_source_of};
 use labworkspace::files::{Files, has_extension};
@@ -16,7 +16,7 @@ const MAX_NAMED: usize = 5;
 /// Finds the files outside the submitted folders that differ from the handout. Maps each file's path to a note that
 /// explains how the grader treats the file.
 pub(crate) fn elsewhere(
-    root: &Path,
+    root: &Root,
     pristine: &Files,
     present: &Files,
     labs: &Labs,
@@ -31,7 +31,9 @@ pub(crate) fn elsewhere(
         };
         let what = match (pristine.get(path), present.get(path)) {
             _ if written.iter().any(|name| is_source_of(name, path)) => continue,
-            (Some(old), Some(new)) if is_unedited(root, path, &unswitched(path, new), old) => {
+            (Some(old), Some(new))
+                if is_unedited(root.path(), path, &unswitched(path, new), old) =>
+            {
                 continue;
             }
             (Some(_), Some(_)) if supplied.iter().any(is_supplied) => {
@@ -49,10 +51,11 @@ pub(crate) fn elsewhere(
 
 /// Returns the handout, with the student's copy of each file that differs only in line endings or formatting. A build
 /// of these files can reuse the student's build of the harness.
-pub(super) fn as_checked_out(root: &Path, pristine: &Files, present: &Files) -> Files {
+pub(super) fn as_checked_out(root: &Root, pristine: &Files, present: &Files) -> Files {
     let mut files = pristine.clone();
     for (path, ours) in files.iter_mut().filter(|(path, _)| !path.starts_with(HELD)) {
-        if let Some(new) = present.get(path).filter(|new| is_unedited(root, path, new, ours)) {
+        if let Some(new) = present.get(path).filter(|new| is_unedited(root.path(), path, new, ours))
+        {
             ours.clone_from(new);
         }
     }
@@ -62,7 +65,7 @@ pub(super) fn as_checked_out(root: &Path, pristine: &Files, present: &Files) -> 
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
 /// New files do not count, because they are not compiled until an existing file refers to them.
 pub(super) fn untouched_crates<'a>(
-    root: &Path,
+    root: &Root,
     pristine: &Files,
     present: &Files,
     labs: &'a Labs,
@@ -70,7 +73,7 @@ pub(super) fn untouched_crates<'a>(
     let is_untouched = |name: &&str| {
         let mut handed_out = pristine.iter().filter(|(path, _)| is_source_of(name, path));
         handed_out.all(|(path, old)| {
-            present.get(path).is_some_and(|new| is_unedited(root, path, new, old))
+            present.get(path).is_some_and(|new| is_unedited(root.path(), path, new, old))
         })
     };
     labs.written().into_iter().filter(is_untouched).collect()
@@ -108,14 +111,18 @@ mod tests {
     fn a_version_that_was_held_back_is_not_missing() {
         let pristine = files([("a.rs", "1\n"), (".held/0/a.rs", "2\n")]);
         let present = files([("a.rs", "1\n")]);
-        assert_eq!(elsewhere(Path::new("."), &pristine, &present, &Labs::default()), [].into());
+        assert_eq!(elsewhere(&Root::new("."), &pristine, &present, &Labs::default()), [].into());
     }
 
     #[test]
     fn a_long_list_is_cut_short() {
         let pristine: Files = (100..776).map(|n| (format!("book/{n}.md"), Vec::new())).collect();
-        let listed =
-            listed(&elsewhere(Path::new("."), &pristine, &files([("x.rs", "")]), &Labs::default()));
+        let listed = listed(&elsewhere(
+            &Root::new("."),
+            &pristine,
+            &files([("x.rs", "")]),
+            &Labs::default(),
+        ));
         assert_eq!(listed.lines().count(), 7, "{listed}");
         assert!(listed.contains("ignored: 671 more files: you deleted it"), "{listed}");
         assert!(listed.contains("ignored: x.rs: only raft/src and kvraft/src are handed in"));

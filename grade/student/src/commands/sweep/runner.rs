@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use labrecord::{About, RunRecord, Seed};
+use labrecord::{About, Root, RunRecord, Seed};
 use labscan::course::Course;
 use labsupervisor::remembered::Remembered;
 use labworkspace::cargo::target;
@@ -94,11 +94,11 @@ impl Runner {
     }
 
     /// Adds a failed run's seed to the list of the workspace at `root`.
-    pub(crate) fn remember(&self, root: &Path, record: &RunRecord) {
+    pub(crate) fn remember(&self, root: &Root, record: &RunRecord) {
         let target = target(root);
         // A tree that is swept from another workspace may share its target folder, and with it the list.
-        let runs_elsewhere = workspace::find(Path::new(".")).is_ok_and(|here| here != root);
-        if !runs_elsewhere || target.starts_with(root) {
+        let runs_elsewhere = workspace::find(Path::new(".")).is_ok_and(|here| here != *root);
+        if !runs_elsewhere || target.starts_with(root.path()) {
             Remembered::new(&target.join("lab"), self.variables.clone()).remember(record);
         }
     }
