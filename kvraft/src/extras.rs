@@ -1,5 +1,5 @@
 //! The optional functions that `raftd` uses with a Raft that has the extensions of Lab 6. They are specified in
-//! `raftd/src/solution.rs`. No test of Lab 4 calls them.
+//! `harness/raftd/src/solution.rs`. No test of Lab 4 calls them.
 
 use std::sync::Arc;
 

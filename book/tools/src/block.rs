@@ -8,7 +8,7 @@
 //! | `console,run` | `$ command` and its output; `...` stands for any number of lines. The exit status is ignored |
 //! | `console,run,scratch` | the same, but it runs in a copy of the workspace that all blocks of the page share |
 //! | `text,report` | reports; their titles, rules and hints have the words that the tests print |
-//! | `rust,from=raftapi/src/apply.rs` | lines of that file; an empty line stands for any number of lines |
+//! | `rust,from=harness/raftapi/src/apply.rs` | lines of that file; an empty line stands for any number of lines |
 
 use std::fs;
 

@@ -8,7 +8,7 @@ use crate::code_blocks;
 use testkit::Folder;
 
 fn readme(language: &str) -> String {
-    code_blocks(&Folder::workspace().read("raftlab/README.md"), language).remove(0)
+    code_blocks(&Folder::workspace().read("harness/raftlab/README.md"), language).remove(0)
 }
 
 /// Returns a crate with the README's manifest.
