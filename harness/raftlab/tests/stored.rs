@@ -183,7 +183,7 @@ fn every_strict_default() {
     ignore = "without the hooks, tasks stall in fewer calls by default"
 )]
 fn stored_replay_files_reproduce_their_stalls() {
-    let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored"));
+    let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../staff/stored"));
     expect_failure("a_stalled_task", &stored.join("stalls-4.replay"), STALLED);
     expect_failure("a_stall_after_a_receive", &stored.join("stalls-6.replay"), STALLED);
     expect_failure("a_stall_after_a_read", &stored.join("stalls-5.replay"), STALLED);
@@ -202,7 +202,7 @@ fn a_released_replay_file_reproduces_a_torn_truncation() -> io::Result<()> {
 
 /// Runs the replay file with this name from each release that has one.
 fn expect_failures(test: &str, name: &str, failure: &str) -> io::Result<()> {
-    let releases = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored"))?;
+    let releases = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../staff/stored"))?;
     let files = releases.flatten().map(|release| release.path().join("disks").join(name));
     let files: Vec<_> = files.filter(|file| file.exists()).collect();
     assert!(!files.is_empty(), "no release has {name}");

@@ -42,9 +42,9 @@ fn every_forbidden_item_is_found_with_its_reason() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let read = |path| fs::read_to_string(root.join(path)).expect("clippy.toml");
     // Lab 1 has all rules, and more.
-    let (general, rules) = (read("clippy.toml"), read("mr/clippy.toml"));
+    let (general, rules) = (read("clippy.toml"), read("labs/mr/clippy.toml"));
     for rule in general.lines().filter(|line| !line.starts_with('#')) {
-        assert!(rules.contains(rule), "mr/clippy.toml lacks {rule}");
+        assert!(rules.contains(rule), "labs/mr/clippy.toml lacks {rule}");
     }
     let package = Path::new(env!("CARGO_TARGET_TMPDIR")).join("forbidden");
     fs::create_dir_all(package.join("src")).expect("the test's own directory");

@@ -9,7 +9,7 @@ use labreal::Cluster;
 use crate::{cluster, eventually, extended};
 
 fn installed() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/clients")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/clients")
 }
 
 /// Runs a line of the shell, in which `$PORT` is that of S0, and returns all that it prints.

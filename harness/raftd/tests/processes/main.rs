@@ -245,7 +245,7 @@ fn followers_record_each_other_without_an_election() {
 
 #[test]
 fn the_version_names_the_release() {
-    let release = include_str!("../../../grade/workspace/RELEASE").trim();
+    let release = include_str!("../../../../grade/workspace/RELEASE").trim();
     assert_eq!(raftd(&["--version"]), format!("raftd 0.1.0 (raftlab {release})\n"));
 }
 

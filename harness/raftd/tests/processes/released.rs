@@ -17,7 +17,7 @@ use crate::members::member;
 use crate::{RAFTD, call, eventually, figure, options};
 
 /// Its README describes the files.
-const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored");
+const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../staff/stored");
 
 /// Puts the data of a release's cluster into a new folder with this name.
 fn unpack(archive: &str, name: &str, servers: usize) -> Options {
