@@ -113,7 +113,10 @@ fn visit_of(operation: &Operation) -> Visit {
     // Do not simplify this to `map_or_else(sim::elapsed, ..)`. Solutions may not call `sim::elapsed`, and
     // `labrt::guard` cannot see who made such an indirect call. This code can run inside a solution's call to the
     // store, so the guard would blame the solution and fail the run.
-    let to = operation.returned().map_or_else(sim::elapsed, |(at, _)| at.time);
+    let to = match &operation.returned {
+        Some(returned) => returned.at.time,
+        None => sim::elapsed(),
+    };
     Visit { client: operation.client.to_string(), from: operation.called.time, to }
 }
 
