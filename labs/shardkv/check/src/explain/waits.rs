@@ -95,7 +95,8 @@ pub(crate) fn stuck_controller(journal: &Journal, turn: usize, limit: Duration) 
             span(limit)
         ))
         .observed(format!(
-            "{}\nThe tester {state} seen {num} published.", unreturned(&turn.controller, &turn.what, turn.from)
+            "{}\nThe tester {state} seen {num} published.",
+            unreturned(&turn.controller, &turn.what, turn.from),
         ))
         .hint(hint)
 }
