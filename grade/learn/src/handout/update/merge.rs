@@ -1,5 +1,5 @@
 //! Three-way merges of a single file. Files are merged line by line, TOML files also key by key, and lists of
-//! patterns as sets.
+//! patterns also as sets.
 
 use std::collections::BTreeSet;
 
@@ -40,10 +40,8 @@ pub(super) fn merged(path: &str, [base, theirs, ours]: [&[u8]; 3]) -> Option<Vec
             locked(merged).collect::<BTreeSet<_>>().len() == locked(merged).count()
         };
         texts.by_lines().filter(is_valid).or_else(|| Some(texts.by_packages()))
-    } else if has_patterns(path) {
-        Some(texts.by_patterns())
     } else {
-        texts.by_lines()
+        texts.by_lines().or_else(|| has_patterns(path).then(|| texts.by_patterns()))
     };
     Some(with_line_ends_of(theirs, merged?.as_bytes()))
 }
@@ -69,8 +67,10 @@ impl Versions<'_> {
     /// Returns our patterns, without those that the user deleted. The user's own come last, where they override ours.
     fn by_patterns(self) -> String {
         let has = |text: &str, line: &str| text.lines().any(|other| other == line);
-        let ours = self.ours.lines().filter(|line| has(self.theirs, line) || !has(self.base, line));
-        let own = self.theirs.lines().filter(|line| !has(self.base, line) && !has(self.ours, line));
+        // Git skips a byte order mark only at the start of the file.
+        let theirs = self.theirs.trim_prefix('\u{feff}');
+        let ours = self.ours.lines().filter(|line| has(theirs, line) || !has(self.base, line));
+        let own = theirs.lines().filter(|line| !has(self.base, line) && !has(self.ours, line));
         ours.chain(own).flat_map(|line| [line, "\n"]).collect()
     }
 

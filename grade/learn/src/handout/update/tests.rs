@@ -118,7 +118,7 @@ fn lists_of_patterns_get_our_changes_and_keep_the_users() {
     let trial = Trial::new([(".gitattributes", "* -text\n"), (".gitignore", "old\ntarget/\n")]);
     trial.write(".gitattributes", "* text=auto\r\n");
     trial.write(".gitignore", "old\ntarget/\nnotes");
-    trial.write(".ignore", "*.log\n!/grade/\n");
+    trial.write(".ignore", "\u{feff}*.log\n!/grade/\n");
     let update = |ignore| {
         let attributes = "* -text\n/grade/** linguist-vendored\n";
         let tree =
@@ -136,6 +136,14 @@ fn lists_of_patterns_get_our_changes_and_keep_the_users() {
         (".gitignore", "target/\nnew\nnotes\n"),
         (".ignore", "/grade/\n/harness/*\n!/harness/api/\n*.log\n!/grade/\n"),
     ]);
+}
+
+#[test]
+fn a_pattern_that_the_user_put_first_stays_first() {
+    let trial = Trial::new([(".gitattributes", "*.sh -text\n")]);
+    trial.write(".gitattributes", "* text=auto\n*.sh -text\n");
+    trial.update([(".gitattributes", "*.sh -text\n*.bin -text\n")]);
+    trial.expect([(".gitattributes", "* text=auto\n*.sh -text\n*.bin -text\n")]);
 }
 
 #[test]
