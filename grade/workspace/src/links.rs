@@ -3,8 +3,7 @@
 //! Each lab keeps its pages in its own folder, with links relative to that location. Handouts and the built book
 //! collect all the pages in one place, so those links have to be adjusted.
 
-use std::path::Path;
-
+use crate::files::workspace::below;
 use crate::files::{Files, has_extension};
 use crate::labs::{Lab, Labs};
 
@@ -50,7 +49,8 @@ pub fn relocated(
     page.into_bytes()
 }
 
-/// Returns the link that replaces `link` in the file at `path`, or `None` if it still works or never did.
+/// Returns the link that replaces `link` in the file at `path`, or `None` if neither end has moved, or it leads
+/// nowhere.
 pub(crate) fn after_move(
     path: &str,
     link: &str,
@@ -59,8 +59,8 @@ pub(crate) fn after_move(
 ) -> Option<String> {
     let target = resolved(path, link);
     let (from, to) = (place(path), place(&target));
-    let exists = || files.keys().any(|file| Path::new(file).starts_with(&target));
-    (resolved(&from, link) != to && exists()).then(|| relative(&from, &to))
+    let exists = || files.contains_key(&target) || below(files, &target).next().is_some();
+    ((from != path || to != target) && exists()).then(|| relative(&from, &to))
 }
 
 /// Replaces the target of each local link or image with the result of `change`. If `change` returns `None`, the link
@@ -155,7 +155,7 @@ mod tests {
             ("lab/book/en/c.md", ""),
         ]);
         let moved = |path, page: &str| {
-            let place = |path: &str| path.replace("lab/book/en", "book/en/src/lab");
+            let place = |path: &str| path.trim_prefix("x/").replace("lab/book/en", "book/en/src/lab");
             String::from_utf8(relocated(path, page.into(), &workspace, place)).unwrap()
         };
         for (path, link, expected) in [
@@ -163,6 +163,8 @@ mod tests {
             ("lab/book/en/b.md", "../../../book/en/src/a.md", "../a.md"),
             ("lab/book/en/b.md", "../../../book/figures/f.svg", "../../../figures/f.svg"),
             ("lab/book/en/b.md", "c.md", "c.md"),
+            // This link would still lead to the file, but through a folder that the built book lacks.
+            ("x/lab/book/en/b.md", "../../../../book/en/src/a.md", "../a.md"),
             ("lab/book/en/b.md", "#top", "#top"),
             // These links are already written for the page's location in the book.
             ("book/en/src/a.md", "lab/b.md", "lab/b.md"),
