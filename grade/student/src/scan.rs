@@ -6,7 +6,7 @@ use labworkspace::labs::Labs;
 
 /// Scans a submission. Test-only code is skipped, because it is not compiled.
 pub fn report(files: &Files, labs: &Labs) -> Report {
-    labscan::scanner::report(files, &labs.allowances())
+    labscan::scanner::report(files, labs.all())
 }
 
 #[cfg(test)]

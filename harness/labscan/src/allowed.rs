@@ -3,15 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::is_source_of;
-
-/// One lab's allowlist of library items, together with that lab's student crates.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Allowance {
-    /// The crates that students write in the lab.
-    pub crates: Vec<String>,
-    /// The manifest's `allowed` table, which lists the allowed items of each library.
-    pub allowed: BTreeMap<String, String>,
-}
+use crate::manifest::Lab;
 
 /// The items that every lab allows, as pairs of a crate name and a whitespace-separated list of items.
 ///
@@ -47,7 +39,7 @@ const STD: &str = "any array ascii assert assert_eq assert_matches assert_ne bor
 /// A lab's list may also forbid a name (`-Volume`) or a method without arguments (`-.exists`). Other labs may use the
 /// same name for something else, so a list that forbids anything applies only to its own lab. If `file` is given, the
 /// result includes such a list only if `file` is in one of that lab's crates.
-pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a str, String> {
+pub fn allowed<'a>(labs: &'a [Lab], file: Option<&str>) -> BTreeMap<&'a str, String> {
     let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
     let lists = labs.iter().flat_map(|lab| {
         let is_own = file.is_none_or(|file| lab.crates.iter().any(|name| is_source_of(name, file)));

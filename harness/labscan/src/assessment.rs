@@ -3,7 +3,6 @@
 
 use crate::course::Course;
 use crate::dependencies::{self, Added};
-use crate::manifest::Lab;
 use crate::outline::Outlines;
 use crate::rubric::Action;
 use crate::scanner::{self, HashOrder, Kind, Objection};
@@ -58,9 +57,7 @@ impl Assessment {
             ..Assessment::default()
         };
 
-        let allowances: Vec<_> = labs.iter().map(Lab::allowance).collect();
-        let report =
-            scanner::report_with(&work::sources(&work.files, crates), &allowances, outlines);
+        let report = scanner::report_with(&work::sources(&work.files, crates), labs, outlines);
         assessment.hash_order = report.hash_order;
         assessment.undecodable = report.undecodable;
         for objection in report.objections {

@@ -8,8 +8,6 @@ use std::fs;
 use labbase::{About, LABS, Root};
 use serde::Deserialize;
 
-use crate::allowed::Allowance;
-
 /// Maximum size of a manifest, in MiB.
 const MAX_MIB: usize = 1;
 
@@ -164,10 +162,6 @@ impl Lab {
     pub fn replaces(&self, name: &str, subject: &str, is_supplied: bool) -> bool {
         let subject = self.crates.iter().find(|own| *own == subject).unwrap_or(&self.crates[0]);
         if is_supplied { name != subject } else { self.crates.iter().all(|own| own != name) }
-    }
-
-    pub fn allowance(&self) -> Allowance {
-        Allowance { crates: self.crates.clone(), allowed: self.allowed.clone() }
     }
 
     /// Returns the folder that contains the lab's hidden tests, with a trailing `/`.

@@ -45,8 +45,8 @@ use self::program::{Program, Site};
 use self::rules::Rules;
 use self::statics::Statics;
 use self::test_files::Compiled;
-use crate::allowed::Allowance;
 pub use crate::finding::{Certainty, Finding, Kind, Objection};
+use crate::manifest::Lab;
 use crate::outline::{Code, End, Fact, Gate, Outlines};
 use crate::{Files, is_source_of, syntax};
 
@@ -108,12 +108,12 @@ pub struct Report {
 }
 
 /// Scans a submission. Code that is never compiled, such as unit tests, is skipped.
-pub fn report(files: &Files, labs: &[Allowance]) -> Report {
+pub fn report(files: &Files, labs: &[Lab]) -> Report {
     report_with(files, labs, Outlines::default())
 }
 
 /// Like [`report`], but reuses the files that have already been parsed.
-pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines) -> Report {
+pub(crate) fn report_with(files: &Files, labs: &[Lab], outlines: Outlines) -> Report {
     let (sources, macros) = &read(files, outlines);
     let crates = labs.iter().flat_map(|lab| &lab.crates).map(String::as_str);
     let supplied: Vec<&str> =

@@ -110,8 +110,7 @@ impl Labs {
         let students = crates_of(self.all());
         let lock = workspace.get("Cargo.lock").map_or_default(|lock| String::from_utf8_lossy(lock));
         simulated::check_testers(&lock, &students).map_err(anyhow::Error::msg)?;
-        let allowances = self.allowances();
-        let is_library = |name: &str| allowed(&allowances, None).contains_key(name);
+        let is_library = |name: &str| allowed(self.all(), None).contains_key(name);
         for lab in self.all() {
             let manifest = format!("{}/{MANIFEST}", lab.folder);
             for folder in lab.crates.iter().chain([&lab.tests]) {

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::allowed::{self, ALLOWED, Allowance};
+use crate::allowed::{self, ALLOWED};
 use crate::forbidden::{FLAGGED, FORBIDDEN, HARNESS, MIXED_MODULES};
+use crate::manifest::Lab;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
@@ -37,7 +38,7 @@ pub(super) struct Rules {
 impl Rules {
     /// Returns the rules that apply to `file`, or the combined rules of all labs if `file` is `None`. `supplied` lists
     /// the lab crates that are not scanned. Those crates are treated as allowed libraries.
-    pub(super) fn new(labs: &[Allowance], file: Option<&str>, supplied: &[&str]) -> Rules {
+    pub(super) fn new(labs: &[Lab], file: Option<&str>, supplied: &[&str]) -> Rules {
         let mut rules = Rules::default();
         for (paths, advice) in FORBIDDEN {
             for path in paths.split_whitespace() {

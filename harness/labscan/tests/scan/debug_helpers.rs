@@ -99,7 +99,7 @@ fn threads_processes_and_shared_state_are_rejected() {
 fn a_lab_can_allow_a_whole_module() {
     let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\n\
         tests = 'mr/lab'\nbinary = 'lab1'\nallowed.std = 'thread env::var'";
-    let labs = [Lab::parse("mr", manifest).unwrap().allowance()];
+    let labs = [Lab::parse("mr", manifest).unwrap()];
     let work = files([("mr/src/lib.rs", "use std::{env::var, thread::spawn};")]);
     assert_eq!(scan_with(&work, &labs), []);
 }

@@ -12,7 +12,6 @@ mod waits;
 
 use labbase::Root;
 use labscan::Files;
-use labscan::allowed::Allowance;
 use labscan::manifest::{self, Lab};
 use labscan::scanner::{self, Finding, Kind, Objection, scanned};
 
@@ -20,18 +19,18 @@ fn files<const N: usize>(files: [(&str, &str); N]) -> Files {
     files.map(|(path, text)| (path.to_owned(), text.as_bytes().to_vec())).into()
 }
 
-/// Returns what these labs of the workspace allow.
-fn allowances(names: &[&str]) -> Vec<Allowance> {
+/// Returns these labs of the workspace.
+fn labs_named(names: &[&str]) -> Vec<Lab> {
     let labs =
         manifest::read_all(&Root::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))).unwrap();
-    labs.iter().filter(|lab| names.contains(&&*lab.name)).map(Lab::allowance).collect()
+    labs.into_iter().filter(|lab| names.contains(&&*lab.name)).collect()
 }
 
 fn objections(files: &Files) -> Vec<Objection> {
-    scanner::report(files, &allowances(&["3", "4"])).objections
+    scanner::report(files, &labs_named(&["3", "4"])).objections
 }
 
-fn scan_with(files: &Files, labs: &[Allowance]) -> Vec<Finding> {
+fn scan_with(files: &Files, labs: &[Lab]) -> Vec<Finding> {
     let objections = scanner::report(files, labs).objections;
     let mut findings: Vec<Finding> = objections.into_iter().map(|found| found.finding).collect();
     findings.sort();
@@ -39,7 +38,7 @@ fn scan_with(files: &Files, labs: &[Allowance]) -> Vec<Finding> {
 }
 
 fn scan(files: &Files) -> Vec<Finding> {
-    scan_with(files, &allowances(&["3", "4"]))
+    scan_with(files, &labs_named(&["3", "4"]))
 }
 
 fn found(text: &str) -> Vec<(Kind, String)> {
@@ -186,7 +185,7 @@ fn a_file_that_is_not_rust_is_found() {
 fn a_lab_can_allow_a_module_without_some_names() {
     let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\ntests = 'mr/lab'\nbinary = 'lab1'\n\
                     [allowed]\nstd = 'path -absolute'\nlabfs = '* -Volume'";
-    let labs = [Lab::parse("mr", manifest).unwrap().allowance()];
+    let labs = [Lab::parse("mr", manifest).unwrap()];
     let found = |file| {
         let text =
             "use std::path; use labfs as fs; fn f() { path::absolute(x); fs::Volume::of(x); }";
@@ -351,7 +350,7 @@ fn each_module_of_labrt_is_allowed_or_forbidden() {
 
 #[test]
 fn lab_1_cannot_query_the_real_disk() {
-    let labs = allowances(&["1", "3", "4"]);
+    let labs = labs_named(&["1", "3", "4"]);
     let found = |text: &str| -> Vec<String> {
         scan_with(&files([("mr/src/lib.rs", text)]), &labs)
             .into_iter()
