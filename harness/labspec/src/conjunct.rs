@@ -4,7 +4,7 @@
 
 /// One of the conditions that must all hold for an action of the specification to be enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "`action` and `formula` define them")]
+#[expect(missing_docs, reason = "`definition` defines them")]
 pub enum Conjunct {
     NewerTerm,
     HeardTerm,
@@ -42,62 +42,49 @@ pub enum Conjunct {
 pub(crate) type Enabled = Result<(), Conjunct>;
 
 impl Conjunct {
-    /// Returns the name of the action that this condition belongs to.
-    pub(crate) fn action(self) -> &'static str {
+    /// Returns the name of the action that this condition belongs to, and the condition as a formula.
+    pub(crate) fn definition(self) -> (&'static str, &'static str) {
+        const VOTE: &str = "HandleRequestVoteRequest";
+        const APPEND: &str = "HandleAppendEntriesRequest";
+        const RESPONSE: &str = "HandleAppendEntriesResponse";
+        const SNAPSHOT: &str = "Snapshot (an extension)";
         match self {
-            Self::NewerTerm | Self::HeardTerm => "UpdateTerm",
-            Self::NextTerm => "Timeout",
-            Self::OwnLastEntry => "RequestVote",
-            Self::VoteTerm | Self::VoteLogOk | Self::NotVoted | Self::VoteRecorded => {
-                "HandleRequestVoteRequest"
+            Self::NewerTerm => ("UpdateTerm", "m.mterm > currentTerm[i]"),
+            Self::HeardTerm => ("UpdateTerm", "currentTerm'[i] = m.mterm"),
+            Self::NextTerm => ("Timeout", "currentTerm'[i] = currentTerm[i] + 1"),
+            Self::OwnLastEntry => ("RequestVote", "mlastLogTerm = log[i][mlastLogIndex].term"),
+            Self::VoteTerm => (VOTE, "m.mterm = currentTerm[i]"),
+            Self::VoteLogOk => (VOTE, "logOk"),
+            Self::NotVoted => (VOTE, r"votedFor[i] \in {Nil, j}"),
+            Self::VoteRecorded => (VOTE, "votedFor'[i] = j"),
+            Self::IsCandidate => ("BecomeLeader", "state[i] = Candidate"),
+            Self::Elected => ("BecomeLeader", r"votesGranted[i] \in Quorum"),
+            Self::LeaderAppends => ("ClientRequest", "state[i] = Leader"),
+            Self::LeaderSends => ("AppendEntries", "state[i] = Leader"),
+            Self::OwnEntries => {
+                ("AppendEntries", "entries = SubSeq(log[i], nextIndex[i][j], lastEntry)")
             }
-            Self::IsCandidate | Self::Elected => "BecomeLeader",
-            Self::LeaderAppends => "ClientRequest",
-            Self::LeaderSends | Self::OwnEntries | Self::OwnCommit => "AppendEntries",
-            Self::AppendTerm
-            | Self::AppendLogOk
-            | Self::Conflict
-            | Self::Stored
-            | Self::LeaderCommit
-            | Self::CommitInRequest => "HandleAppendEntriesRequest",
-            Self::ResponseTerm | Self::Acknowledged => "HandleAppendEntriesResponse",
-            Self::Agreed | Self::CommitTerm => "AdvanceCommitIndex",
-            Self::KeepsTerm | Self::KeepsVote | Self::KeepsLog => "Restart",
-            Self::SnapshotAdvances | Self::SnapshotCommitted | Self::SnapshotFits => {
-                "Snapshot (an extension)"
+            Self::OwnCommit => ("AppendEntries", "mcommitIndex <= commitIndex[i]"),
+            Self::AppendTerm => (APPEND, "m.mterm = currentTerm[i]"),
+            Self::AppendLogOk => (APPEND, "logOk"),
+            Self::Conflict => (APPEND, "log[i][index].term /= m.mentries[1].term"),
+            Self::Stored => (APPEND, "log[i][index].term = m.mentries[1].term"),
+            Self::LeaderCommit => (APPEND, "commitIndex'[i] <= m.mcommitIndex"),
+            Self::CommitInRequest => {
+                (APPEND, "commitIndex'[i] <= m.mprevLogIndex + Len(m.mentries)")
             }
-        }
-    }
-
-    /// Returns the condition as a formula.
-    pub(crate) fn formula(self) -> &'static str {
-        match self {
-            Self::NewerTerm => "m.mterm > currentTerm[i]",
-            Self::HeardTerm => "currentTerm'[i] = m.mterm",
-            Self::NextTerm => "currentTerm'[i] = currentTerm[i] + 1",
-            Self::OwnLastEntry => "mlastLogTerm = log[i][mlastLogIndex].term",
-            Self::VoteTerm | Self::AppendTerm | Self::ResponseTerm => "m.mterm = currentTerm[i]",
-            Self::VoteLogOk | Self::AppendLogOk => "logOk",
-            Self::NotVoted => r"votedFor[i] \in {Nil, j}",
-            Self::VoteRecorded => "votedFor'[i] = j",
-            Self::IsCandidate => "state[i] = Candidate",
-            Self::Elected => r"votesGranted[i] \in Quorum",
-            Self::LeaderAppends | Self::LeaderSends => "state[i] = Leader",
-            Self::OwnEntries => "entries = SubSeq(log[i], nextIndex[i][j], lastEntry)",
-            Self::OwnCommit => "mcommitIndex <= commitIndex[i]",
-            Self::Conflict => "log[i][index].term /= m.mentries[1].term",
-            Self::Stored => "log[i][index].term = m.mentries[1].term",
-            Self::LeaderCommit => "commitIndex'[i] <= m.mcommitIndex",
-            Self::CommitInRequest => "commitIndex'[i] <= m.mprevLogIndex + Len(m.mentries)",
-            Self::Acknowledged => "matchIndex'[i][j] <= m.mmatchIndex",
-            Self::Agreed => r"Agree(index) \in Quorum",
-            Self::CommitTerm => "log[i][Max(agreeIndexes)].term = currentTerm[i]",
-            Self::KeepsTerm => "UNCHANGED currentTerm",
-            Self::KeepsVote => "UNCHANGED votedFor",
-            Self::KeepsLog => "UNCHANGED log",
-            Self::SnapshotAdvances => "lastIncluded'[i].index > lastIncluded[i].index",
-            Self::SnapshotCommitted => "lastIncluded'[i] is a committed entry",
-            Self::SnapshotFits => "log[i] contains lastIncluded'[i]",
+            Self::ResponseTerm => (RESPONSE, "m.mterm = currentTerm[i]"),
+            Self::Acknowledged => (RESPONSE, "matchIndex'[i][j] <= m.mmatchIndex"),
+            Self::Agreed => ("AdvanceCommitIndex", r"Agree(index) \in Quorum"),
+            Self::CommitTerm => {
+                ("AdvanceCommitIndex", "log[i][Max(agreeIndexes)].term = currentTerm[i]")
+            }
+            Self::KeepsTerm => ("Restart", "UNCHANGED currentTerm"),
+            Self::KeepsVote => ("Restart", "UNCHANGED votedFor"),
+            Self::KeepsLog => ("Restart", "UNCHANGED log"),
+            Self::SnapshotAdvances => (SNAPSHOT, "lastIncluded'[i].index > lastIncluded[i].index"),
+            Self::SnapshotCommitted => (SNAPSHOT, "lastIncluded'[i] is a committed entry"),
+            Self::SnapshotFits => (SNAPSHOT, "log[i] contains lastIncluded'[i]"),
         }
     }
 

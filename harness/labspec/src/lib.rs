@@ -86,7 +86,7 @@ impl Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Refusal { at, server, step, conjunct } = self;
-        let (action, formula) = (conjunct.action(), conjunct.formula());
+        let (action, formula) = conjunct.definition();
         write!(f, "at {}: S{server} {step}; ", seconds(micros(*at)))?;
         write!(f, "the specification permits no such step; ")?;
         write!(f, "the nearest is {action}, where `{formula}` is false")
