@@ -8,7 +8,7 @@ mod text;
 
 use serde::{Deserialize, Serialize};
 
-pub use root::{LABS, Root};
+pub use root::{LABS, Root, rust_files};
 pub use text::{
     MAX_FILE_MIB, decode, ensure_memory, excerpt, read_text, read_text_within, read_within,
 };

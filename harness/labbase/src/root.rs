@@ -1,8 +1,9 @@
-//! Knows where a workspace keeps each crate.
+//! Knows where a workspace keeps each crate, and finds a crate's source files.
 //!
 //! Lab folders, submissions, patches and `lab.toml` all write `kvsrv/src`. Only the repository has that folder elsewhere:
 //! it keeps the optional labs in `labs`, so that its top level shows Labs 3 and 4.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folder in which the repository keeps the optional labs.
@@ -45,5 +46,14 @@ impl Root {
     pub fn name_of<'a>(&self, place: &'a str) -> &'a str {
         let name = place.strip_prefix(LABS).and_then(|rest| rest.strip_prefix('/'));
         name.filter(|name| self.locate(name) == Path::new(place)).unwrap_or(place)
+    }
+}
+
+/// Returns the Rust files at or below `path`.
+pub fn rust_files(path: &Path) -> Vec<PathBuf> {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().flat_map(|entry| rust_files(&entry.path())).collect(),
+        Err(_) if path.extension().is_some_and(|ending| ending == "rs") => vec![path.to_owned()],
+        Err(_) => Vec::new(),
     }
 }

@@ -8,8 +8,7 @@ use std::env::consts::FAMILY;
 use std::fs;
 use std::path::Path;
 
-use labrecord::Root;
-use labscan::sources::rust_files;
+use labrecord::{Root, rust_files};
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 use syn::{Attribute, Item};

@@ -55,7 +55,8 @@ pub use explained::{RenderOptions, Rendered};
 pub use former_titles::RENAMED;
 #[doc(hidden)]
 pub use labbase::{
-    About, MAX_FILE_MIB, Root, ensure_memory, excerpt, read_text, read_text_within, shell,
+    About, MAX_FILE_MIB, Root, ensure_memory, excerpt, read_text, read_text_within, rust_files,
+    shell,
 };
 #[doc(hidden)]
 pub use layout::{LABELS, command_line, labelled_line, set_width, width, wrap};

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{io, process};
 
-use labbase::Root;
+use labbase::{Root, rust_files};
 
 use crate::manifest::Lab;
 
@@ -81,15 +81,6 @@ impl Sources {
 #[expect(clippy::disallowed_methods, reason = "a file's time, outside the simulation")]
 fn touch(path: &Path) -> io::Result<()> {
     fs::set_times(path, FileTimes::new().set_modified(SystemTime::now()))
-}
-
-/// Returns the Rust files at or below `path`.
-pub fn rust_files(path: &Path) -> Vec<PathBuf> {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().flat_map(|entry| rust_files(&entry.path())).collect(),
-        Err(_) if path.extension().is_some_and(|ending| ending == "rs") => vec![path.to_owned()],
-        Err(_) => Vec::new(),
-    }
 }
 
 #[cfg(test)]

@@ -5,9 +5,8 @@
 use std::fs;
 use std::path::Path;
 
-use labrecord::Root;
+use labrecord::{Root, rust_files};
 use labscan::manifest::Lab;
-use labscan::sources::rust_files;
 use labscan::syntax::{tokenize, with_parser_stack};
 use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 use syn::parse::discouraged::Speculative as _;

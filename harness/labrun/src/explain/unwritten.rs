@@ -6,7 +6,7 @@
 use std::fs;
 use std::time::Duration;
 
-use labrecord::{Cause, Root};
+use labrecord::{Cause, Root, rust_files};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
 
@@ -56,19 +56,8 @@ fn part_of(text: &str) -> Option<(&str, &str)> {
 
 /// Lists the remaining `todo!`s for a part, in the form `raft/src/election.rs:61  give the vote`.
 fn list(workspace: &Root, solution: &[&str], part: &str) -> Vec<String> {
-    let mut folders: Vec<_> =
-        solution.iter().map(|folder| workspace.join(folder).join("src")).collect();
-    let mut files = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let path = entry.path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|kind| kind == "rs") {
-                files.push(path);
-            }
-        }
-    }
+    let in_crate = |name: &&str| rust_files(&workspace.join(name).join("src"));
+    let mut files: Vec<_> = solution.iter().flat_map(in_crate).collect();
     files.sort();
     let mut places = Vec::new();
     for path in files {
