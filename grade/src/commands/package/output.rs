@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 
 use crate::files::ledger::Ledger;
 use crate::files::scratch::create_folder;
-use crate::files::workspace::Files;
+use crate::files::workspace::{self, Files};
 use crate::print::print;
 
 /// An error names at most this number of files.
@@ -45,7 +45,9 @@ pub(super) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
     // A package has the secret, and may have hidden tests and solutions.
     create_folder(folder, 0o700)?;
     for path in stale {
-        remove(&ledger, path)?;
+        ledger.remove(path)?;
+        // The ledger leaves an empty file, and the folders that are now empty.
+        workspace::remove(folder, path)?;
     }
     for (path, contents) in files {
         ledger.write(path, contents)?;
@@ -53,20 +55,5 @@ pub(super) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
     ledger.close()?;
     let size = files.values().map(Vec::len).sum::<usize>().div_ceil(1_000_000);
     print(&format!("{name}: {} files, {size} MB\n", files.len()));
-    Ok(())
-}
-
-/// Deletes a file of an earlier package, and the folders that this leaves empty.
-fn remove(ledger: &Ledger, path: &Path) -> Result<()> {
-    ledger.remove(path)?;
-    let file = ledger.folder().join(path);
-    // To the ledger, an empty file is none.
-    if file.metadata().is_ok_and(|file| file.len() == 0) {
-        fs::remove_file(&file).with_context(|| file.display().to_string())?;
-    }
-    for parent in file.ancestors().skip(1).take_while(|parent| *parent != ledger.folder()) {
-        // This fails unless the folder is empty.
-        let _ = fs::remove_dir(parent);
-    }
     Ok(())
 }
