@@ -1,6 +1,6 @@
 //! The context passed to every rule: the step being checked, the history so far, and a way to report violations.
 
-use raftapi::ServerId;
+use raftapi::{LogIndex, ServerId};
 
 use super::history::{History, ServerHistory};
 use super::{Act, Finding, Rule};
@@ -112,6 +112,11 @@ impl<'a> Context<'a> {
     /// Reports a violation by this server at this instant, in its current term.
     pub(super) fn report(&mut self, rule: Rule, act: Act, text: String) -> &mut Finding {
         self.report_at(self.now(), rule, act, text)
+    }
+
+    /// Reports that this server has mishandled the entry at `index` in an `AppendEntries` request.
+    pub(super) fn report_append(&mut self, index: LogIndex, cause: Cause, text: String) {
+        self.report(Rule::Consistency, Act::Append, text).index(index).cause(cause);
     }
 
     /// Reports an earlier step that has only now turned out to be a violation.

@@ -124,10 +124,7 @@ pub(super) fn check_reply(context: &mut Context, message: &Message) {
             "{server} rejects AppendEntries from {other} with prev {prev}, although it has that \
              entry"
         );
-        context
-            .report(Rule::Consistency, Act::Append, text)
-            .index(prev.index)
-            .cause(Cause::Rejects);
+        context.report_append(prev.index, Cause::Rejects, text);
     }
 }
 
@@ -144,16 +141,13 @@ fn check_acceptance(context: &mut Context, message: &Message, prev: EntryId) {
         let has = has(prev.index);
         let text =
             format!("{server} accepts AppendEntries from {other} with prev {prev}, but has {has}");
-        context
-            .report(Rule::Consistency, Act::Append, text)
-            .index(prev.index)
-            .cause(Cause::Previous);
+        context.report_append(prev.index, Cause::Previous, text);
         return;
     }
     if let Some(lost) = message.request.new_entries().find(|entry| !memory.contains(*entry)) {
         let text = format!("{server} accepts {lost} from {other}, but has {}", has(lost.index));
         let cause = if prev.index < snapshot { Cause::BeforeSnapshot } else { Cause::Stores };
-        context.report(Rule::Consistency, Act::Append, text).index(lost.index).cause(cause);
+        context.report_append(lost.index, cause, text);
     }
 }
 
@@ -179,10 +173,7 @@ fn check_deletion(context: &mut Context, old: &State) {
             "{server} deletes {deleted}, although {leader}, the leader of {term}, has the same \
              entry"
         );
-        context
-            .report(Rule::Consistency, Act::Append, text)
-            .index(deleted.index)
-            .cause(Cause::Deletes);
+        context.report_append(deleted.index, Cause::Deletes, text);
     }
 }
 

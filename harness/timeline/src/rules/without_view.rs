@@ -333,10 +333,7 @@ impl InferredServer {
              ({bytes} bytes instead of {before}), although {held}",
             context.server, held.term, request.index
         );
-        context
-            .report(Rule::Consistency, Act::Append, text)
-            .index(held.entry.index)
-            .cause(Cause::Deletes);
+        context.report_append(held.entry.index, Cause::Deletes, text);
     }
 
     /// Checks that a server votes for only one candidate per term. Campaigning counts as a vote for itself.
@@ -527,10 +524,7 @@ impl InferredServer {
                 "{server} accepts AppendEntries with prev {prev}, but has never accepted that \
                  entry"
             );
-            context
-                .report(Rule::Consistency, Act::Append, text)
-                .index(prev.index)
-                .cause(Cause::Previous);
+            context.report_append(prev.index, Cause::Previous, text);
         }
     }
 
