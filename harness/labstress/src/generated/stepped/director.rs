@@ -24,6 +24,7 @@ use rand::RngExt as _;
 
 use super::breakpoints::{Breakpoint, Kind};
 use super::network::{DELIVER, Delayed, HANDLING, Pending, SteppedNetwork};
+use super::script::Step;
 use crate::faults::injector::Shared;
 use crate::generated::clocks::{LONGEST_JUMP, jump};
 use crate::generated::links::HEARTBEAT;
@@ -110,6 +111,12 @@ impl<'a> Director<'a> {
         Director { cluster, network, part, faults, rng, commands, heartbeat_size, has_pre_vote }
     }
 
+    /// Begins a step of the script, at the scenario's line.
+    #[track_caller]
+    fn step(&self, text: impl FnOnce() -> String) -> Step<'_> {
+        self.network.script.step(text)
+    }
+
     pub(super) fn chance(&self, probability: f64) -> bool {
         self.rng.borrow_mut().random_bool(probability)
     }
@@ -154,7 +161,7 @@ impl<'a> Director<'a> {
     /// Advances a server's clock until it sends a request.
     #[track_caller]
     pub(super) fn time_out(&self, server: ServerId) {
-        let _step = self.network.script.step(|| format!("make {server} time out"));
+        let _step = self.step(|| format!("make {server} time out"));
         self.await_call(server, LONGEST_JUMP);
     }
 
@@ -173,8 +180,7 @@ impl<'a> Director<'a> {
     /// which tests only elections.
     #[track_caller]
     pub(super) fn start(&self, leader: ServerId, commands: usize) -> Option<Entry> {
-        let _step =
-            self.network.script.step(|| format!("call start on {leader}, commands: {commands}"));
+        let _step = self.step(|| format!("call start on {leader}, commands: {commands}"));
         let mut last = None;
         for _ in (0..commands).filter(|_| self.part.has_commands()) {
             let mark = self.commands.replace(self.commands.get() + 1);
@@ -188,8 +194,7 @@ impl<'a> Director<'a> {
     /// Submits a command from a separate task, which a race may pause inside `start`.
     #[track_caller]
     pub(super) fn start_concurrently(&self, leader: ServerId) -> Delayed {
-        let _step =
-            self.network.script.step(|| format!("call start on {leader} from another task"));
+        let _step = self.step(|| format!("call start on {leader} from another task"));
         self.network.delay_reaction(leader, || {
             let Some(node) = self.cluster.node_if_up(leader) else { return };
             let mark = self.commands.replace(self.commands.get() + 1);
@@ -211,7 +216,7 @@ impl<'a> Director<'a> {
         peers: &[ServerId],
         is_done: impl Fn() -> bool,
     ) -> Option<()> {
-        let _step = self.network.script.step(|| format!("let {leader} talk to {}", list(peers)));
+        let _step = self.step(|| format!("let {leader} talk to {}", list(peers)));
         let mut heartbeats = 0..HEARTBEATS;
         for _ in 0..MAX_HOPS {
             if is_done() {
@@ -228,7 +233,7 @@ impl<'a> Director<'a> {
     /// Lets a leader send its next heartbeats, which stay pending.
     #[track_caller]
     pub(super) fn heartbeat(&self, leader: ServerId) -> Option<()> {
-        let _step = self.network.script.step(|| format!("make {leader} send heartbeats"));
+        let _step = self.step(|| format!("make {leader} send heartbeats"));
         if self.network.is_interrupted() || !self.cluster.leads(leader) {
             return None;
         }
@@ -244,10 +249,7 @@ impl<'a> Director<'a> {
     /// has applied it.
     #[track_caller]
     pub(super) fn commit(&self, leader: ServerId, peers: &[ServerId]) -> Option<Entry> {
-        let _step = self
-            .network
-            .script
-            .step(|| format!("let {leader} commit a command with {}", list(peers)));
+        let _step = self.step(|| format!("let {leader} commit a command with {}", list(peers)));
         let entry = self.start(leader, 1)?;
         self.exchange_until(leader, peers, || self.applied(leader) >= entry.id.index)?;
         Some(entry)
@@ -256,10 +258,7 @@ impl<'a> Director<'a> {
     /// Delivers messages until these followers have applied everything that their leader has applied.
     #[track_caller]
     pub(super) fn catch_up(&self, leader: ServerId, followers: &[ServerId]) -> Option<()> {
-        let _step = self
-            .network
-            .script
-            .step(|| format!("let {leader} bring {} up to date", list(followers)));
+        let _step = self.step(|| format!("let {leader} bring {} up to date", list(followers)));
         let index = self.applied(leader);
         self.exchange_until(leader, followers, || {
             followers.iter().all(|follower| self.applied(*follower) >= index)
@@ -285,8 +284,7 @@ impl<'a> Director<'a> {
         content: Content,
         others: Others,
     ) -> Option<()> {
-        let _step =
-            self.network.script.step(|| format!("wait until {leader} sends {follower} {content}"));
+        let _step = self.step(|| format!("wait until {leader} sends {follower} {content}"));
         let snapshot = self.cluster.persister(leader).shared_snapshot();
         let is_request = |message: &Pending<'_>| message.goes(&[leader], &[follower]);
         let is_long = |message: &Pending<'_>| {
@@ -361,8 +359,7 @@ impl<'a> Director<'a> {
         content: Content,
         others: Others,
     ) -> Option<Delayed> {
-        let _step =
-            self.network.script.step(|| format!("delay {content} from {} to {}", link.0, link.1));
+        let _step = self.step(|| format!("delay {content} from {} to {}", link.0, link.1));
         self.network.delay_prompted(link.0, &[link.1], || self.await_request(link, content, others))
     }
 
@@ -370,7 +367,7 @@ impl<'a> Director<'a> {
     /// returns `None` if none is sent.
     #[track_caller]
     pub(super) fn deliver(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<()> {
-        let _step = self.network.script.step(|| {
+        let _step = self.step(|| {
             format!(
                 "deliver messages from {} to {}",
                 self.ends(senders, receivers),
@@ -393,7 +390,7 @@ impl<'a> Director<'a> {
     /// Some solutions send each response as a separate request. For those solutions, the requests are delivered too.
     #[track_caller]
     pub(super) fn deliver_answer(&self, server: ServerId, caller: ServerId) -> Option<()> {
-        let _step = self.network.script.step(|| format!("deliver {server}'s reply to {caller}"));
+        let _step = self.step(|| format!("deliver {server}'s reply to {caller}"));
         let is_answer = |message: &Pending<'_>| {
             message.goes(&[server], &[caller])
                 && (message.kind == MessageKind::Reply || self.cluster.answers_are_calls())
@@ -405,8 +402,6 @@ impl<'a> Director<'a> {
     #[track_caller]
     pub(super) fn lose_answers(&self, servers: &[ServerId], caller: ServerId) {
         let _step = self
-            .network
-            .script
             .step(|| format!("drop replies from {} to {caller}", self.ends(servers, &[caller])));
         if self.network.is_pending(|message| message.goes(servers, &[caller])) {
             self.network.lose(|message| message.goes(servers, &[caller]));
@@ -429,8 +424,7 @@ impl<'a> Director<'a> {
 
     #[track_caller]
     pub(super) fn compact_to(&self, server: ServerId, index: LogIndex) {
-        let _step =
-            self.network.script.step(|| format!("call snapshot on {server}, up to {index}"));
+        let _step = self.step(|| format!("call snapshot on {server}, up to {index}"));
         if index > LogIndex(0) {
             tracing::info!(target: topic::TEST, "{server} takes a snapshot up to {index}");
             self.cluster.take_snapshot(server, index);
@@ -441,7 +435,7 @@ impl<'a> Director<'a> {
     /// Crashes and restarts these servers. Half of the time, it first waits long enough for them to save their terms.
     #[track_caller]
     pub(super) fn restart(&self, servers: &[ServerId]) {
-        let _step = self.network.script.step(|| format!("restart {}", list(servers)));
+        let _step = self.step(|| format!("restart {}", list(servers)));
         // A paused task may be about to save, so give it the time that any other would have had.
         self.network.resume();
         let waits = self.chance(0.5) || self.is_racing();
@@ -466,7 +460,7 @@ impl<'a> Director<'a> {
     /// can catch up without further commands or a new snapshot.
     #[track_caller]
     pub(super) fn synchronize(&self) -> Option<ServerId> {
-        let _step = self.network.script.step(|| {
+        let _step = self.step(|| {
             "drop all messages, and let all servers agree on a leader and its log".to_owned()
         });
         self.network.clear();

@@ -28,7 +28,7 @@ impl Director<'_> {
         term: Term,
         voters: &[ServerId],
     ) -> Option<()> {
-        let _step = self.network.script.step(|| format!("make {candidate} a candidate in {term}"));
+        let _step = self.step(|| format!("make {candidate} a candidate in {term}"));
         let network = &self.network;
         // The candidate may need several timeouts to reach `term`. Drop its messages before each one, so that only the
         // last timeout's requests stay pending.
@@ -68,8 +68,7 @@ impl Director<'_> {
     /// If one of them is a leader and the solution implements check-quorum, that leader steps down.
     #[track_caller]
     pub(in super::super) fn expire(&self, servers: &[ServerId]) {
-        let _step =
-            self.network.script.step(|| format!("make {} time out, unheard", list(servers)));
+        let _step = self.step(|| format!("make {} time out, unheard", list(servers)));
         for &server in servers {
             if self.cluster.leads(server) {
                 jump(self.cluster, server, TIMEOUT, || !self.cluster.leads(server));
@@ -83,8 +82,7 @@ impl Director<'_> {
     /// Makes a leader step down by delivering a reply with a newer term from one of the `others`.
     #[track_caller]
     pub(in super::super) fn depose(&self, leader: ServerId, others: &[ServerId]) -> Option<()> {
-        let _step =
-            self.network.script.step(|| format!("tell {leader} of a newer term, if it leads"));
+        let _step = self.step(|| format!("tell {leader} of a newer term, if it leads"));
         let Some((term, true)) = self.cluster.look(leader) else { return Some(()) };
         let others = without(others, leader);
         let messenger = *others.iter().max_by_key(|server| self.network.term(**server))?;
@@ -98,8 +96,7 @@ impl Director<'_> {
     /// Lets a server ask these voters for their votes in a new term. If it wins, its first heartbeats stay pending.
     #[track_caller]
     pub(in super::super) fn elect(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
-        let _step =
-            self.network.script.step(|| format!("let {candidate} campaign among {}", list(voters)));
+        let _step = self.step(|| format!("let {candidate} campaign among {}", list(voters)));
         self.depose(candidate, voters)?;
         self.network.lose(|_| true);
         let electorate = [voters, &[candidate]].concat();
@@ -122,10 +119,7 @@ impl Director<'_> {
         candidate: ServerId,
         voters: &[ServerId],
     ) -> Option<()> {
-        let _step = self
-            .network
-            .script
-            .step(|| format!("let {candidate} collect votes from {}", list(voters)));
+        let _step = self.step(|| format!("let {candidate} collect votes from {}", list(voters)));
         self.network.exchange_until(candidate, voters, || self.cluster.leads(candidate));
         self.cluster.leads(candidate).then_some(())
     }
@@ -134,8 +128,7 @@ impl Director<'_> {
     /// committed entry, its next command will overwrite that entry.
     #[track_caller]
     pub(in super::super) fn elect_among(&self, group: &[ServerId]) -> Option<ServerId> {
-        let _step =
-            self.network.script.step(|| format!("let {} campaign until one wins", list(group)));
+        let _step = self.step(|| format!("let {} campaign until one wins", list(group)));
         group.iter().copied().find(|server| self.elect(*server, group).is_some())
     }
 
@@ -148,7 +141,7 @@ impl Director<'_> {
         voters: &[ServerId],
         receivers: &[ServerId],
     ) -> Option<Delayed> {
-        let _step = self.network.script.step(|| {
+        let _step = self.step(|| {
             format!("delay {candidate}'s vote requests for {term} to {}", list(receivers))
         });
         self.network.delay_prompted(candidate, receivers, || self.nominate(candidate, term, voters))
@@ -157,7 +150,7 @@ impl Director<'_> {
     /// Tries to make `leader` lead all servers, with no messages pending. Returns the term that it ends up in.
     #[track_caller]
     pub(in super::super) fn install_leader(&self, leader: ServerId) -> Term {
-        let _step = self.network.script.step(|| format!("make {leader} the leader"));
+        let _step = self.step(|| format!("make {leader} the leader"));
         let all = self.all_but(&[]);
         self.network.clear();
         if self.next_term(&[leader]) < self.next_term(&all) || self.heartbeat(leader).is_none() {
@@ -171,8 +164,7 @@ impl Director<'_> {
     /// can win. This drops all messages.
     #[track_caller]
     pub(in super::super) fn expect_campaign(&self, server: ServerId) {
-        let _step =
-            self.network.script.step(|| format!("expect {server} to campaign, unless it leads"));
+        let _step = self.step(|| format!("expect {server} to campaign, unless it leads"));
         self.network.clear();
         let Some((term, false)) = self.cluster.look(server) else { return };
         let since = sim::elapsed();
