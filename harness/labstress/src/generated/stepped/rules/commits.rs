@@ -2,7 +2,7 @@
 
 use raftapi::ServerId;
 
-use super::Condition::{Compacted, EarlierTerm};
+use super::Condition::EarlierTerm;
 use super::Path::SnapshotReply;
 use super::{Cast, Context, Side};
 use crate::generated::links::MOMENT;
@@ -110,9 +110,7 @@ pub(super) fn acknowledged_only(
         director.compact_for(link);
         director.delay_request(link, Content::Snapshot, Others::Arrive)?
     } else {
-        if context.has(Compacted) {
-            director.compact(&[pivot]);
-        }
+        context.maybe_compact(director, &[pivot]);
         let entry = director.start(pivot, director.draw(0..2));
         let content = entry.map_or(Content::Anything, Content::Entry);
         director.delay_request(link, content, Others::AreLost)?
@@ -132,9 +130,7 @@ pub(super) fn acknowledged_only(
     network.exchange(pivot, &helpers);
     director.heartbeat(pivot);
     network.exchange(pivot, &helpers);
-    if context.has(Compacted) {
-        director.compact(&[pivot]);
-    }
+    context.maybe_compact(director, &[pivot]);
     network.release(late)?;
     // `late` was either the request or its reply. If it was the request, the follower's reply is now in flight. Usually
     // deliver that reply. Otherwise, `network.lose` drops it below.
@@ -188,9 +184,7 @@ pub(super) fn stale_replies(
         director.catch_up(successor, &[pivot])?;
     }
     director.elect(pivot, &voters)?;
-    if context.has(Compacted) {
-        director.compact(&[pivot]);
-    }
+    context.maybe_compact(director, &[pivot]);
     if hops == 0 || director.chance(0.8) {
         // Tell `witness` about the new term. If `witness` later answers a delayed request from the old term, the reply
         // will carry the new term.

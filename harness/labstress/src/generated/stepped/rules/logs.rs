@@ -90,9 +90,7 @@ pub(super) fn follower_commit(
     };
     let [pivot, leader, _] = cast.heads();
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
-    if context.has(Restart) {
-        director.restart(&[pivot]);
-    }
+    context.maybe_restart(director, &[pivot]);
 
     let entry = director.commit(leader, &others)?;
     let shared = entry.id.index.prev();
@@ -181,9 +179,7 @@ fn diverge_as_follower(
     director.deliver(&[old], &[pivot])?;
     director.network.release(request)?;
     director.deliver(&[pivot, leader], &[old])?;
-    if context.has(Compacted) {
-        director.compact(&[pivot]);
-    }
+    context.maybe_compact(director, &[pivot]);
     director.elect(leader, &director.all_but(&[pivot, old]))?;
     Some(cast)
 }
@@ -240,9 +236,7 @@ pub(super) fn late_request(
     }
     // Restart the pivot to reset its commit index. A buggy solution may truncate its log when the late request arrives,
     // but stop at the commit index. Without the restart, such a solution would keep most of its entries.
-    if context.has(Restart) {
-        director.restart(&cast.pivots);
-    }
+    context.maybe_restart(director, &cast.pivots);
     network.release(request)?;
     if context.has(Restart) && director.chance(0.3) {
         director.restart(&cast.pivots);
@@ -323,9 +317,7 @@ pub(super) fn overtaken_requests(
         if director.chance(0.4) {
             director.commit(leader, &director.all_but(&[]));
         }
-        if context.has(Compacted) {
-            director.compact(&[pivot]);
-        }
+        context.maybe_compact(director, &[pivot]);
     }
     release_late(director, context, pivot, late)
 }
@@ -341,9 +333,7 @@ fn release_late(
         director.network.release(delayed);
     }
     director.cluster.sleep(MOMENT);
-    if context.has(Restart) {
-        director.restart(&[pivot]);
-    }
+    context.maybe_restart(director, &[pivot]);
     Some(())
 }
 
@@ -371,18 +361,14 @@ pub(super) fn slow_service(
         director.network.exchange(leader, &[pivot]);
     }
     // Let the stalled service take a snapshot. The pivot's Raft has already installed newer snapshots.
-    if context.has(Compacted) {
-        director.compact(&[pivot]);
-    }
+    context.maybe_compact(director, &[pivot]);
     drop(stall);
     director.cluster.sleep(MOMENT);
     // What queued up must be delivered without another command.
     if director.catch_up(leader, &[pivot]).is_none() {
         director.network.unhold(|| director.cluster.expect_quiet_recovery());
     }
-    if context.has(Restart) {
-        director.restart(&[pivot]);
-    }
+    context.maybe_restart(director, &[pivot]);
     Some(())
 }
 

@@ -300,15 +300,27 @@ impl Context {
         contexts
     }
 
-    /// Makes these servers take a snapshot if the context has `Compacted`, and then restarts them if it has `Restart`.
+    /// Makes these servers take a snapshot if the context has `Compacted`.
     #[track_caller]
-    fn compact_and_restart(self, director: &Director<'_>, servers: &[ServerId]) {
+    fn maybe_compact(self, director: &Director<'_>, servers: &[ServerId]) {
         if self.has(Compacted) {
             director.compact(servers);
         }
+    }
+
+    /// Restarts these servers if the context has `Restart`.
+    #[track_caller]
+    fn maybe_restart(self, director: &Director<'_>, servers: &[ServerId]) {
         if self.has(Restart) {
             director.restart(servers);
         }
+    }
+
+    /// Does both, in this order.
+    #[track_caller]
+    fn compact_and_restart(self, director: &Director<'_>, servers: &[ServerId]) {
+        self.maybe_compact(director, servers);
+        self.maybe_restart(director, servers);
     }
 }
 

@@ -7,7 +7,7 @@ use labtester::text::at;
 use raftapi::ServerId;
 use raftapi::harness::Disk as _;
 
-use super::Condition::{Compacted, Restart, SameCandidate};
+use super::Condition::SameCandidate;
 use super::Path::{self, Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
 use super::{Cast, Context, Side};
 use crate::generated::links::{HEARTBEAT, MOMENT};
@@ -43,9 +43,7 @@ pub(super) fn leader_steps_down(
         }
         _ => {}
     }
-    if context.has(Compacted) {
-        director.compact(&[pivot]);
-    }
+    context.maybe_compact(director, &[pivot]);
     // Half of the time, give the pivot (the server under test) some unreplicated entries. The pivot will then refuse
     // to vote for the successor, and their logs will conflict.
     director.start(pivot, director.draw(1..5) * director.draw(0..2));
@@ -62,9 +60,7 @@ pub(super) fn leader_steps_down(
         (Vote, _) => network.release(vote_request)?,
         (path, _) => hear_from_leader(director, (successor, pivot), path, &others)?,
     }
-    if context.has(Restart) {
-        director.restart(&[pivot]);
-    }
+    context.maybe_restart(director, &[pivot]);
 
     if director.start(pivot, 2).is_some() {
         network.exchange(pivot, &cast.far);
