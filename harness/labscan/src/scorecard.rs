@@ -159,15 +159,7 @@ mod tests {
         let mut record = labrecord::Record::new(&about, labrecord::Seed(1));
         record.warnings.push(format!("{}two votes. S1 voted twice", labrecord::SHOWN_BY_VIEW));
         let violation = ViewViolation::of(&record);
-        let mark = Mark {
-            about,
-            points: 1.0,
-            has_passed: true,
-            fails_remembered_seed: false,
-            forfeit: None,
-            seconds: 0.0,
-            violation,
-        };
+        let mark = Mark { about, points: 1.0, has_passed: true, violation, ..Mark::default() };
 
         let said = notes([&mark, &mark], &Rubric::default());
         assert_eq!(said.matches("costs no points: two votes\n").count(), 1, "{said}");
@@ -193,15 +185,7 @@ mod tests {
         ] {
             let [test, lab, part, title] = ["a_1A::t", "a", "1A", ""].map(str::to_owned);
             let about = About { test, lab, part, title, points: 1 };
-            let mark = Mark {
-                about,
-                points: 1.0,
-                has_passed,
-                fails_remembered_seed: false,
-                forfeit: None,
-                seconds,
-                violation: None,
-            };
+            let mark = Mark { about, points: 1.0, has_passed, seconds, ..Mark::default() };
             let said = notes([&mark], &Rubric::parse(policy).unwrap());
             assert!(
                 said.contains(expected) && said.is_empty() == expected.is_empty(),
