@@ -67,7 +67,12 @@ struct Manifest {
 ///
 /// Dev-dependencies are omitted, because grading does not build unit tests.
 pub fn declared(manifest: &str) -> BTreeSet<String> {
-    toml::from_str::<Manifest>(manifest).unwrap_or_default().declared()
+    let mut names = BTreeSet::new();
+    for (name, entry) in toml::from_str::<Manifest>(manifest).unwrap_or_default().entries() {
+        names.insert(name.clone());
+        names.extend(strings(entry.get("features")).map(|feature| format!("{name}/{feature}")));
+    }
+    names
 }
 
 impl Manifest {
@@ -79,15 +84,6 @@ impl Manifest {
 
     fn entries(&self) -> impl Iterator<Item = (&String, &Value)> {
         self.target.values().chain([self]).flat_map(|table| &table.dependencies)
-    }
-
-    fn declared(&self) -> BTreeSet<String> {
-        let mut names = BTreeSet::new();
-        for (name, entry) in self.entries() {
-            names.insert(name.clone());
-            names.extend(strings(entry.get("features")).map(|feature| format!("{name}/{feature}")));
-        }
-        names
     }
 }
 
