@@ -98,14 +98,9 @@ impl Stored<'_> {
 
 /// Estimates the number of values in JSON, without parsing it.
 fn count_values(json: &[u8]) -> Result<usize> {
-    let mut count = 0;
-    for byte in json {
-        if matches!(byte, b',' | b'{') {
-            count += 1;
-            if count > MAX_VALUES {
-                return Err(Error::custom(format!("it has more than {MAX_VALUES} values")));
-            }
-        }
+    let count = json.iter().filter(|byte| matches!(byte, b',' | b'{')).count();
+    if count > MAX_VALUES {
+        return Err(Error::custom(format!("it has more than {MAX_VALUES} values")));
     }
     Ok(count)
 }
