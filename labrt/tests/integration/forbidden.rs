@@ -54,7 +54,7 @@ fn every_forbidden_item_is_found_with_its_reason() {
     let output = Command::new(env!("CARGO"))
         .args(["clippy", "--offline", "--quiet"])
         .current_dir(&package)
-        .env("CLIPPY_CONF_DIR", root.join("mr"))
+        .env("CLIPPY_CONF_DIR", root.join("labs/mr"))
         .env("CARGO_TARGET_DIR", package.join("target"))
         .output()
         .expect("cargo can be run");

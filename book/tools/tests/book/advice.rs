@@ -61,8 +61,8 @@ fn general_advice_is_that_of_the_book() {
     assert!(read(TABLE) == lines.concat(), "{TABLE} is outdated: rerun with SNAPSHOTS=overwrite");
 }
 
-/// Returns the testers' source code, without comments, unit tests, the list of former titles and the trial of real
-/// processes, whose failures the book does not cover.
+/// Returns the testers' source code, without comments, unit tests, the list of former titles, the library and the trial
+/// of real processes, whose failures the book does not cover.
 fn testers() -> String {
     let folders = "harness tests/lab mr/lab kvsrv/lab \
         kvsrv/check rsm/lab shardkv/check shardkv/lab raftext/check raftext/lab";
@@ -71,6 +71,7 @@ fn testers() -> String {
     let sources = files.filter(|file| {
         file.path().extension().is_some_and(|end| end == "rs")
             && !file.path().to_string_lossy().contains("src/former_titles")
+            && !file.path().starts_with(path("harness/raftlab"))
             && !file.path().ends_with("labreal/src/trial.rs")
     });
     let code: String =
