@@ -172,7 +172,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
         ["foduya 5 18 0 56 0", "mteller 5 20 45 96 0", "zvarga 0 0 50 40 0"]
     );
     let canvas = course.read("term/service-canvas.csv");
-    assert!(canvas.contains("4102,A,45") && !canvas.contains("4101"), "{canvas}");
+    assert!(canvas.contains("4102,A,45") && canvas.contains("4101,A,0"), "{canvas}");
     let table = course.read("term/term.csv");
     assert!(table.starts_with("student,") && table.contains("Zoë"));
     assert_eq!(course.read("term/term-excel.csv"), format!("\u{feff}{table}"));

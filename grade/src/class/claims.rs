@@ -68,7 +68,7 @@ impl<'a> Claims<'a> {
         }
     }
 
-    fn read(&self, row: &Row) -> Result<Claim> {
+    pub(super) fn read(&self, row: &Row) -> Result<Claim> {
         let table = self.table;
         gradescope::check_assignment_is_known(table)?;
         for n in &self.unknown {

@@ -1,6 +1,6 @@
-//! Remembers every score that an export file has had, in a file such as `canvas.exported.json` beside it.
+//! Reads the grades on the platform, and remembers what was exported to it, in a file such as `canvas.exported.json`.
 //!
-//! An export may replace only those grades on the platform. Any other was entered by someone, perhaps after an appeal.
+//! That file has every score that the export beside it has had, and the conflicts that staff have settled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,17 +10,22 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
+use super::claims::Claims;
+use super::columns::Column;
+use super::conflict::Conflict;
 use super::options::Tables;
-use super::sheet::{BLACKBOARD, BRIGHTSPACE, CANVAS, Sheet, is_excuse};
-use super::spreadsheet::{harmless, number};
-use super::table::{self, Row, Table};
+use super::sheet::Sheet;
+use super::spreadsheet::number;
+use super::table::{self, Table};
 use super::unused::Unused;
-use super::{platforms, roster};
+use super::{platforms, roster, statements};
 use crate::files::text::key;
 use crate::files::{ledger, read_json, replace_text};
 
 const ENDING: &str = "exported.json";
-const VERSION: u32 = 1;
+
+/// Version 2 adds `settled`, and is written only with it.
+const VERSION: u32 = 2;
 
 #[derive(Serialize, Deserialize)]
 struct Stored {
@@ -28,6 +33,8 @@ struct Stored {
     scores: BTreeSet<[String; 2]>,
     #[serde(default, skip_serializing_if = "Not::not")]
     has_stale_roster: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    settled: BTreeMap<String, Conflict>,
 }
 
 impl Sheet {
@@ -35,10 +42,11 @@ impl Sheet {
     pub(crate) fn recall(&mut self, file: &Path) -> Result<()> {
         let record = file.with_extension(ENDING);
         if record.exists() {
-            let Stored { version, scores, has_stale_roster } = read_json(&record)?;
+            let Stored { version, scores, has_stale_roster, settled } = read_json(&record)?;
             ensure!(version <= VERSION, "{} was written by a later release", record.display());
             self.exported.extend(scores);
             self.has_stale_roster |= has_stale_roster;
+            self.settled = settled;
         }
         // The record may lack the file's current scores, as when an earlier release wrote them.
         let (ledger, name) = ledger::beside(file)?;
@@ -52,78 +60,109 @@ impl Sheet {
         Ok(())
     }
 
-    /// Records the scores of the export `file`, along with those recalled so far.
-    pub(crate) fn remember(&self, file: &Path) -> Result<()> {
-        let mut sheet = self.clone();
+    /// Records the scores of the export `file`, along with those recalled so far, and the choices among `conflicts`.
+    pub(crate) fn remember<'a>(
+        &self,
+        file: &Path,
+        conflicts: impl IntoIterator<Item = (&'a str, &'a Conflict)>,
+    ) -> Result<()> {
+        let (mut sheet, mut settled) = (self.clone(), self.settled.clone());
         sheet.recall(file)?;
+        settled.extend(conflicts.into_iter().map(|(student, it)| (self.id(student), it.clone())));
+        settled.retain(|_, conflict| conflict.keeps.is_some());
         let Sheet { exported: scores, has_stale_roster, .. } = sheet;
-        let stored = Stored { version: VERSION, scores, has_stale_roster };
+        let version = if settled.is_empty() { 1 } else { VERSION };
+        let stored = Stored { version, scores, has_stale_roster, settled };
         replace_text(&file.with_extension(ENDING), &(serde_json::to_string(&stored)? + "\n"))
     }
 
-    /// Returns each student's cell in the roster's column that an import of this sheet would replace.
-    pub(super) fn cells_in(&self, roster: &Table) -> Option<BTreeMap<String, String>> {
-        let (headers, own) = (&roster.header.cells, self.header.last()?);
+    /// Reads the column of `table` that an import of this sheet would replace, and returns `true` if it has one of the
+    /// students. A cell that excuses its student or needs a review goes into `unused`.
+    pub(super) fn read(
+        &mut self,
+        table: &Table,
+        options: &Tables,
+        submitters: &BTreeSet<&str>,
+        unused: &mut Unused,
+    ) -> bool {
+        let (headers, own) = (&table.header.cells, &self.header[self.header.len() - 1]);
+        let position = |header: &str| headers.iter().position(|it| key(it) == key(header));
         let title = |header| platforms::assignment_title(headers, header);
         // A platform matches a column that the sheet gives no id by its title.
-        let own_title = key(title(own).unwrap_or(own));
-        let by_title =
-            || headers.iter().position(|it| title(it).map(key).as_ref() == Some(&own_title));
-        let grades = headers.iter().position(|it| it == own).or_else(by_title)?;
-        let ids = headers.iter().position(|it| key(it) == key(&self.header[self.id_column()]))?;
-
-        let with_id = |row: &Row| (table::id(&row.cells[ids]), row.cells[grades].clone());
-        let by_id: BTreeMap<String, String> = roster.rows.iter().map(with_id).collect();
-        let cell = |(student, row): (&String, &Vec<String>)| {
-            Some((student.clone(), by_id.get(&table::id(row.get(self.id_column())?))?.clone()))
+        let own_title = Some(key(title(own).unwrap_or(own)));
+        let by_title = || headers.iter().position(|it| title(it).map(key) == own_title);
+        let (grades, id) = (headers.iter().position(|it| it == own), self.id_column());
+        let Some((grades, ids)) = grades.or_else(by_title).zip(position(&self.header[id])) else {
+            return false;
         };
-        Some(self.rows.iter().filter_map(cell).collect())
+
+        let rows: BTreeMap<_, _> =
+            table.rows.iter().map(|row| (table::id(&row.cells[ids]), row)).collect();
+        let (claims, mut is_found) = (Claims::new(table, options), false);
+        for (student, cells) in &mut self.rows {
+            let Some(row) = rows.get(&table::id(&cells[id])) else { continue };
+            is_found = true;
+            let has_work = submitters.contains(&**student);
+            statements::note_grade(table, row, grades, student, has_work, unused);
+            self.grades.insert(student.clone(), row.cells[grades].clone());
+            if !has_work && let Ok(claim) = claims.read(row) {
+                let due = self.absent.entry(student.clone()).or_default();
+                *due = claim.due.max(*due);
+            }
+            // Moodle ignores a row that has an outdated time of the last grade.
+            if let Some(n) = position(&self.header[cells.len() - 1]).filter(|_| own == "Grade") {
+                cells.last_mut().into_iter().for_each(|cell| cell.clone_from(&row.cells[n]));
+            }
+            let possible = table.points_possible.as_ref().map(|row| &*row.cells[grades]);
+            let maximum = possible.unwrap_or_else(|| table.cell(row, Column::MaximumGrade));
+            let in_header = platforms::assignment(&headers[grades]).and_then(|it| it.points);
+            self.maximum = table::number(maximum).or(in_header).or(self.maximum);
+        }
+        is_found
     }
 
     /// Takes the grades from the `newer` rosters, or else from a grading run's own, which staff may have replaced.
-    pub(crate) fn refresh(&mut self, tables: &Tables, newer: &[PathBuf]) -> Result<()> {
+    pub(crate) fn refresh(
+        &mut self,
+        tables: &Tables,
+        newer: &[PathBuf],
+        submitters: &BTreeSet<&str>,
+        unused: &mut Unused,
+    ) -> Result<()> {
+        // If the grades cannot be read, the staff's choices must still hold.
+        let chosen =
+            |name: &String| Some((name.clone(), self.settled.get(&self.id(name))?.grade.clone()));
+        self.shown = self.rows.keys().filter_map(chosen).collect();
         ensure!(
             !self.has_stale_roster || !newer.is_empty(),
             "an earlier export had a newer roster"
         );
         let files = if newer.is_empty() { tables.roster.as_slice() } else { newer };
-        let mut cells = BTreeMap::new();
+        let mut has_column = self.maximum.is_none() || files.is_empty();
         for file in files {
             ensure!(file.is_file(), "{} is missing", file.display());
-            cells.extend(self.cells_in(&roster::read(file, tables)?).unwrap_or_default());
+            has_column |= self.read(&roster::read(file, tables)?, tables, submitters, unused);
         }
-        let needs_column = self.maximum.is_some() && !files.is_empty();
-        ensure!(!needs_column || !cells.is_empty(), "the roster has lost their column");
-        self.grades.extend(cells);
+        ensure!(has_column, "the roster has lost their column");
         self.has_stale_roster = !newer.is_empty();
+        self.compare(unused);
         Ok(())
     }
 
-    /// Finds the grades on the platform that are not among the recalled scores, so that no export replaces them.
-    pub(crate) fn protect(&mut self, unused: &Unused) {
-        for (student, cells) in &self.rows {
-            let cell = self.grades.get(student).or(unused.grade(student));
-            let Some(cell) = cell.filter(|cell| is_grade(cell) || is_excuse(cell)) else {
-                continue;
-            };
-            let id = harmless(cells.get(self.id_column()).map_or("", String::as_str));
+    /// Prepares for [`Sheet::conflict`], and forgets the choices about grades that have since changed.
+    pub(crate) fn compare(&mut self, unused: &Unused) {
+        let shown = |student: &String| {
+            let cell =
+                self.grades.get(student).or(unused.grade(student)).filter(|it| is_grade(it))?;
             // After a resubmission, Blackboard shows the grade as `Needs Grading(30.00)`.
             let points = cell.rsplit('(').next().unwrap_or(cell).trim_end_matches(')');
-            let grade = number(points.replace(',', ".").parse().ok());
-            if !self.exported.contains(&[id, grade.clone()]) {
-                self.foreign.insert(student.clone(), grade);
-            }
-        }
-    }
-
-    /// Returns the position of the column by which the platform identifies a student.
-    fn id_column(&self) -> usize {
-        match &*self.file {
-            CANVAS => 1,
-            // The username comes last. Brightspace's `OrgDefinedId` may be empty.
-            BLACKBOARD | BRIGHTSPACE => self.header.len().saturating_sub(2),
-            _ => 0,
-        }
+            let points = points.replace(',', ".").parse().ok();
+            Some((student.clone(), if points.is_some() { number(points) } else { cell.clone() }))
+        };
+        self.shown = self.rows.keys().filter_map(shown).collect();
+        let by_id: BTreeMap<_, _> =
+            self.shown.iter().map(|(name, it)| (self.id(name), it)).collect();
+        self.settled.retain(|id, conflict| by_id.get(id) == Some(&&conflict.grade));
     }
 }
 

@@ -13,6 +13,11 @@ pub(crate) enum Note {
     Rejected,
     /// The upload has another version of the work, which might score higher.
     OtherVersion,
+    /// The platform has a 0 or another grade that differs from the score, and staff have not chosen between them.
+    OtherZero,
+    OtherGrade,
+    GradeKept,
+    GradeReplaced,
     NotOnRoster,
     MayBeUnmatched,
     TimeUnknown,
@@ -47,6 +52,10 @@ impl Note {
             Note::Findings => "needs staff, findings of the scan",
             Note::Rejected => "needs staff, an unreviewed rejection",
             Note::OtherVersion => "needs staff, another version may be the finished one",
+            Note::OtherZero => "needs staff, the platform has a 0",
+            Note::OtherGrade => "needs staff, the platform has another grade",
+            Note::GradeKept => "the platform's grade stands",
+            Note::GradeReplaced => "replaces the platform's grade",
             Note::NotOnRoster => "not on the roster",
             Note::MayBeUnmatched => "may be one of those not on the roster",
             Note::TimeUnknown => "time unknown",

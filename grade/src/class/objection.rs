@@ -1,4 +1,4 @@
-//! Decides whether a file must wait in `matches.csv` again. Each of the four rules under "When the class changes" in
+//! Decides whether a file must wait in `matches.csv` again. Each of the four cases under "When the class changes" in
 //! `CLASS.md` is one function here.
 
 use std::collections::BTreeSet;

@@ -1,5 +1,8 @@
-//! Looks up a whole name, or a platform's account, among the roster's students and groups. The rules are under
-//! "Whole names and accounts" in `CLASS.md`.
+//! Looks up a whole name, or a platform's account, among the roster's students and groups.
+//!
+//! The first of these that fits wins: a group's name in any case; a group's name with other accents or punctuation; an
+//! alias or the platform's id; a student's name, number, login or email address; any of these loosely spelled. If two
+//! owners fit equally well, the file waits.
 
 use std::collections::BTreeMap;
 

@@ -24,7 +24,7 @@ use super::columns::Column;
 use super::entry::Entry;
 use super::item::{GRADESCOPE_INDEX, Item};
 use super::routine;
-use super::sheet::{Sheet, Students};
+use super::sheet::{Assignment, Sheet, Students};
 use super::table::{Heading, Row, Table};
 use crate::files::text;
 
@@ -249,11 +249,16 @@ pub(super) fn table(
     })
 }
 
-/// Returns the assignment title in a grade column's header, or `None` if this is not a grade column.
-pub(super) fn assignment_title<'a>(headers: &[String], header: &'a str) -> Option<&'a str> {
+/// Parses the header of a grade column in any platform's gradebook.
+pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     let readers =
         [canvas::assignment, blackboard::assignment, brightspace::assignment, moodle::assignment];
-    let title = readers.iter().find_map(|read| read(header)).map(|assignment| assignment.title);
+    readers.iter().find_map(|read| read(header))
+}
+
+/// Returns the assignment title in a grade column's header, or `None` if this is not a grade column.
+pub(super) fn assignment_title<'a>(headers: &[String], header: &'a str) -> Option<&'a str> {
+    let title = assignment(header).map(|assignment| assignment.title);
     title.or_else(|| gradescope::is_assignment(headers, header).then_some(header))
 }
 

@@ -69,6 +69,15 @@ impl Roster {
         self.rows().filter(move |(_, row)| is_staff(row)).map(|(person, _)| &person.name)
     }
 
+    /// Returns the account that Canvas adds to the gradebook once staff have used Student View. It has no student number.
+    pub(super) fn test_student(&self) -> Option<&String> {
+        let is_dummy = |(person, row): &(&Person, &Row)| {
+            ["studenttest", "teststudent"].contains(&&*text::key(&person.given))
+                && self.table.value(row, Column::Number).is_none()
+        };
+        self.rows().find(is_dummy).map(|(person, _)| &person.name)
+    }
+
     /// Returns the group of each student who has one.
     pub(super) fn groups(&self) -> BTreeMap<String, String> {
         let group = |person: &Person| Some((person.name.clone(), person.group.clone()?));

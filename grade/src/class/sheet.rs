@@ -9,10 +9,12 @@ use anyhow::{Result, bail};
 use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde::{Deserialize, Serialize};
 
+use super::conflict::{Choices, Conflict};
 use super::grade::rounded;
 use super::spreadsheet::{harmless, number, text};
 use super::table::{Row, Table};
 use crate::files::text::key;
+use crate::policy::time::Time;
 
 pub(super) const BLACKBOARD: &str = "blackboard.csv";
 pub(super) const BRIGHTSPACE: &str = "brightspace.csv";
@@ -24,6 +26,9 @@ pub(crate) const FILES: [&str; 5] = [BLACKBOARD, BRIGHTSPACE, CANVAS, MOODLE, PR
 /// The assignment title in the exported file, if staff did not choose one. When the file is imported, the learning
 /// platform either asks which assignment this title refers to, or adds a new column for it.
 pub(super) const UNNAMED: &str = "raftlab";
+
+/// The title of the list of [`Export::capped`].
+pub(crate) const CAPPED: &str = "exported as the maximum, because Moodle ignores higher scores";
 
 /// The header and the cell value of the last column in a Brightspace gradebook.
 pub(super) const END_OF_LINE: [&str; 2] = ["End-of-Line Indicator", "#"];
@@ -46,15 +51,25 @@ pub(crate) struct Sheet {
     /// The students' grades on the platform, where `Gradebook::unused` does not have them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) grades: BTreeMap<String, String>,
+    /// The students without a submission whose cell on the platform is known, each with their own deadline if they have
+    /// one. Only these may get a 0 in the export.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) absent: BTreeMap<String, Option<Time>>,
     /// The scores that were exported earlier, each after the platform's id for the student.
     #[serde(skip)]
     pub(crate) exported: BTreeSet<[String; 2]>,
     /// An export has had a newer roster than the grading run's, which may therefore lack some grades.
     #[serde(skip)]
     pub(crate) has_stale_roster: bool,
-    /// The students' grades on the platform that somebody else has entered.
+    /// Each student's grade on the platform, as an export would write it.
     #[serde(skip)]
-    pub(crate) foreign: BTreeMap<String, String>,
+    pub(crate) shown: BTreeMap<String, String>,
+    /// The conflicts that staff have settled earlier, by the platform's id for the student.
+    #[serde(skip)]
+    pub(crate) settled: BTreeMap<String, Conflict>,
+    /// What staff have chosen on the command line.
+    #[serde(skip)]
+    pub(crate) choices: Choices,
 }
 
 /// The points of a grading run's tests.
@@ -69,8 +84,6 @@ pub(crate) struct Total {
 #[derive(Default)]
 pub(crate) struct Export<'a> {
     pub(crate) scores: Vec<(&'a str, f64)>,
-    /// The students who are left out, so that they keep a grade that somebody else has entered.
-    pub(crate) kept: Vec<&'a str>,
     /// The students whose scores were lowered to the platform's maximum.
     pub(crate) capped: Vec<&'a str>,
 }
@@ -87,15 +100,6 @@ pub(super) struct Students<'a> {
     pub(super) names: Vec<&'a str>,
 }
 
-impl<'a> Export<'a> {
-    /// Returns the lists of students that staff should know about, each with a title.
-    pub(crate) fn remarks(&self) -> impl Iterator<Item = (&'static str, &[&'a str])> {
-        let kept = "not exported over another grade; to replace it, clear its cell in the roster";
-        let capped = "exported as the maximum, because Moodle ignores higher scores";
-        [(kept, &*self.kept), (capped, &*self.capped)].into_iter().filter(|it| !it.1.is_empty())
-    }
-}
-
 impl Students<'_> {
     pub(super) fn rows(&self) -> impl Iterator<Item = (&str, &Row)> {
         self.names.iter().copied().zip(&self.table.rows)
@@ -105,35 +109,87 @@ impl Students<'_> {
 impl Sheet {
     /// Says why nothing may be exported, if the platform's maximum is not the tests' and staff have not chosen a remedy.
     pub(crate) fn misfit(&self, Total { points, bonus }: Total) -> Option<String> {
+        let (file, shown) = (&self.file, rounded(points));
+        if self.scale && self.maximum.is_none_or(|maximum| maximum <= 0.0) {
+            let remedy =
+                "pass a gradebook that has it as --roster, or rerun `grade run` with --raw";
+            return Some(format!("no {file}: --scale needs the assignment's maximum; {remedy}"));
+        }
         let maximum = self.maximum.filter(|_| !self.scale && !self.raw)?;
         let fits = [points, points - bonus].iter().any(|total| (maximum - total).abs() < 0.006);
-        let (file, points) = (&self.file, rounded(points));
         (!fits).then(|| {
-            format!("no {file}: the assignment has {maximum} points, not {points}; pass --scale or --raw")
+            format!(
+                "no {file}: the assignment has {maximum} points, not {shown}; pass --scale or --raw"
+            )
         })
     }
 
-    /// Converts final scores to the platform's, and selects those that may be exported.
+    /// Returns how many of the platform's points one of the tests' points is worth.
+    pub(super) fn factor(&self, total: Total) -> f64 {
+        let scaled_to = self.maximum.filter(|_| self.scale && total.points > 0.0);
+        scaled_to.map_or(1.0, |maximum| maximum / total.points)
+    }
+
+    /// Converts final scores to the platform's.
     pub(crate) fn export<'a>(
         &self,
         total: Total,
         scores: impl Iterator<Item = (&'a str, f64)>,
     ) -> Export<'a> {
-        let scaled_to = self.maximum.filter(|_| self.scale && total.points > 0.0);
-        let factor = scaled_to.map_or(1.0, |maximum| maximum / total.points);
         let cap = self.maximum.filter(|_| self.file == MOODLE).unwrap_or(f64::INFINITY);
         let mut export = Export::default();
         for (student, score) in scores.filter(|(student, _)| self.rows.contains_key(*student)) {
-            let score = rounded(score * factor);
-            let exported = score.min(cap);
-            if self.foreign.get(student).is_some_and(|grade| *grade != number(Some(exported))) {
-                export.kept.push(student);
-            } else {
-                export.capped.extend((score > cap).then_some(student));
-                export.scores.push((student, exported));
-            }
+            let score = rounded(score * self.factor(total));
+            export.capped.extend((score > cap).then_some(student));
+            export.scores.push((student, score.min(cap)));
         }
         export
+    }
+
+    /// Compares a student's final score with their grade on the platform. `is_absent` says that they have no submission.
+    ///
+    /// An export may replace an earlier one, except with the 0 for missing work: that work may be in another download.
+    pub(crate) fn conflict(
+        &self,
+        total: Total,
+        student: &str,
+        points: f64,
+        is_absent: bool,
+    ) -> Option<Conflict> {
+        let grade = self.shown.get(student).filter(|_| self.misfit(total).is_none())?.clone();
+        let score = number(Some(self.export(total, [(student, points)].into_iter()).scores[0].1));
+        let id = self.id(student);
+        if grade == score || !is_absent && self.exported.contains(&[id.clone(), grade.clone()]) {
+            return None;
+        }
+        let earlier = self.settled.get(&id).filter(|it| it.grade == grade && it.score == score);
+        let keeps = self.choices.keeps(student, &grade, earlier.and_then(|it| it.keeps));
+        let kept = || Some(grade.parse::<f64>().ok()? / self.factor(total));
+        let points = keeps.and_then(|keeps| if keeps { kept() } else { Some(points) });
+        Some(Conflict { keeps: points.and(keeps), grade, score, points })
+    }
+
+    /// Returns the id by which the platform identifies a student, as the export writes it.
+    pub(super) fn id(&self, student: &str) -> String {
+        harmless(self.rows[student].get(self.id_column()).map_or("", String::as_str))
+    }
+
+    pub(super) fn id_column(&self) -> usize {
+        match &*self.file {
+            CANVAS => 1,
+            // The username comes last. Brightspace's `OrgDefinedId` may be empty.
+            BLACKBOARD | BRIGHTSPACE => self.header.len().saturating_sub(2),
+            _ => 0,
+        }
+    }
+
+    /// Applies the command line's choices. Fails if they name someone whom this sheet does not have.
+    pub(crate) fn choose(&mut self, choices: Choices) -> Result<()> {
+        if let Some(name) = choices.names().find(|name| !self.rows.contains_key(*name)) {
+            bail!("{} has no student `{name}`; copy the name from the summary", self.file);
+        }
+        self.choices = choices;
+        Ok(())
     }
 
     pub(crate) fn text(&self, total: Total, export: &Export) -> Result<String> {

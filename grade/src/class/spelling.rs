@@ -20,13 +20,10 @@ pub(super) struct Spelling {
 }
 
 impl Spelling {
-    pub(super) fn new(earlier: Option<&Gradebook>, named: Option<&'static Encoding>) -> Spelling {
-        let mut names = Vec::new();
-        if let Some(book) = earlier {
-            names.extend(book.rows.iter().map(|row| &*row.submission));
-            names.extend(book.guesses.rows.iter().map(|[file, ..]| &**file));
-            names.extend(book.unused.subjects().into_iter().map(|(_, subject)| subject));
-        }
+    pub(super) fn new(earlier: &Gradebook, named: Option<&'static Encoding>) -> Spelling {
+        let mut names = Vec::from_iter(earlier.rows.iter().map(|row| &*row.submission));
+        names.extend(earlier.guesses.rows.iter().map(|[file, ..]| &**file));
+        names.extend(earlier.unused.subjects().into_iter().map(|(_, subject)| subject));
         // The grader adds to a name after these characters, as in `ada@final~2`.
         let parts = names.into_iter().flat_map(|name| name.split(['@', '~', ',', '(']));
         let mut recorded: Vec<_> = parts.filter(|part| !part.is_ascii()).map(key).collect();

@@ -6,7 +6,7 @@ use super::platforms::{self, canvas, moodle};
 use super::routine::{is_description, is_routine};
 use super::sheet::{self, Sheet};
 use super::table::{Row, Table};
-use super::unused::{Fact, Kind};
+use super::unused::{Fact, Kind, Unused};
 use crate::files::text::{excerpt, key, normalized};
 
 /// Prefixes of normalized statuses, grouped by whether the platform considers the work submitted.
@@ -152,16 +152,32 @@ impl<'a> Statements<'a> {
     pub(super) fn symbols(&self) -> impl Iterator<Item = String> {
         let columns =
             self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Symbol { .. }));
-        columns.map(|(n, _)| self.subject(*n))
+        columns.map(|(n, _)| subject(self.table, *n))
     }
 
     fn fact(&self, kind: Kind, row: &Row, column: usize) -> Fact {
-        Fact::new(kind, &self.subject(column), &excerpt(&row.cells[column]))
+        Fact::new(kind, &subject(self.table, column), &excerpt(&row.cells[column]))
     }
+}
 
-    fn subject(&self, column: usize) -> String {
-        format!("the column {}", self.table.headers(&[column]))
-    }
+fn subject(table: &Table, column: usize) -> String {
+    format!("the column {}", table.headers(&[column]))
+}
+
+/// Records what a student's cell in the export's `column` says, apart from points, in place of what it said before.
+pub(super) fn note_grade(
+    table: &Table,
+    row: &Row,
+    column: usize,
+    student: &str,
+    has_work: bool,
+    unused: &mut Unused,
+) {
+    let (cell, subject) = (&row.cells[column], subject(table, column));
+    let kind = Topic::Grade.kind_of(cell, has_work.into(), canvas::is_export(table));
+    let fact = kind.filter(|kind| *kind != Kind::Grade);
+    unused.forget(student, |fact| fact.subject == subject && fact.kind != Kind::Grade);
+    unused.add(student, fact.map(|kind| Fact::new(kind, &subject, &excerpt(cell))));
 }
 
 impl Topic {

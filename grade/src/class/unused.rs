@@ -88,6 +88,11 @@ impl Unused {
         }
     }
 
+    pub(super) fn forget(&mut self, student: &str, is_meant: impl Fn(&Fact) -> bool) {
+        let facts = self.0.remove(student).unwrap_or_default();
+        self.add(student, facts.into_iter().filter(|fact| !is_meant(fact)));
+    }
+
     /// Adds each fact from `optional` if an earlier grading run also reported it. That is, `earlier` must contain a
     /// fact with the same kind and subject. The student need not be the same.
     pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {

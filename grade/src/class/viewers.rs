@@ -7,11 +7,11 @@ use super::recipient::{OTHERS, Recipient};
 
 /// Adds to `all` the viewers that an `earlier` run found for the same uploads. Removing a student's file from the
 /// download does not hide the reply from them.
-pub(super) fn keep(all: &mut BTreeMap<String, Vec<String>>, earlier: Gradebook) {
+pub(super) fn keep(all: &mut BTreeMap<String, Vec<String>>, earlier: &Gradebook) {
     let is_anonymous = |to: &&Recipient| matches!(to, Recipient::Canvas { is_anonymous: true, .. });
     let anonymous: BTreeSet<&str> =
         earlier.recipients.values().filter(is_anonymous).map(Recipient::user).collect();
-    for (upload, mut users) in earlier.viewers {
+    for (upload, mut users) in earlier.viewers.clone() {
         let Some(viewers) = all.get_mut(&upload) else { continue };
         // After blind grading, the same students have other ids.
         if users.iter().filter(|it| anonymous.contains(it.as_str())).count() <= viewers.len() {

@@ -31,9 +31,10 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, ensure};
 
 use self::account::Account;
-use self::entry::Note;
 use self::exceptions::Exceptions;
 use self::gradings::Graded;
+use crate::class::conflict::Choices;
+use crate::class::note::Note;
 use crate::class::{sheet, spreadsheet};
 use crate::files::ledger::Ledger;
 use crate::files::scratch;
@@ -70,7 +71,7 @@ pub struct Options {
     /// Path to the policy that defines the assignments [default: grade.toml in the workspace].
     #[arg(long)]
     policy: Option<PathBuf>,
-    /// A new download of the roster, whose grades the exports must not replace. Repeat it for each
+    /// A new download of the roster, whose grades are compared with the scores. Repeat it for each
     /// Moodle worksheet [default: the file that each grading run had as --roster].
     #[arg(long, value_name = "FILE")]
     roster: Vec<PathBuf>,
@@ -88,6 +89,8 @@ pub struct Options {
     /// Accept every suggestion in matches.csv that has no decision. A suggestion can be wrong.
     #[arg(long)]
     accept_suggestions: bool,
+    #[command(flatten)]
+    choices: Choices,
 }
 
 /// A course's grading runs, and each student's results.
@@ -151,7 +154,8 @@ impl Term {
     fn waits(&self, account: &Account) -> bool {
         let has_rows = |one: &Graded| !one.book.guesses.waiting.is_empty();
         self.gradings.iter().zip(&account.entries).any(|(grading, entry)| {
-            entry.notes.contains(&Note::NotOnRoster) && grading.as_ref().is_some_and(has_rows)
+            entry.notes.contains(&Note::NotOnRoster.into())
+                && grading.as_ref().is_some_and(has_rows)
         })
     }
 
@@ -177,9 +181,12 @@ impl Term {
         }
         files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
         // This includes the exports that were just removed. Staff may have uploaded them.
-        for (assignment, grading) in self.course.assignments.iter().zip(&self.gradings) {
-            if let Some(Graded { sheet: Some(sheet), .. }) = grading {
-                sheet.remember(&out.join(gradings::export_name(assignment, sheet)))?;
+        for (n, assignment) in self.course.assignments.iter().enumerate() {
+            if let Some(Graded { sheet: Some(sheet), .. }) = &self.gradings[n] {
+                let conflicts =
+                    self.accounts.iter().filter_map(|it| it.entries[n].conflict.as_ref());
+                let file = out.join(gradings::export_name(assignment, sheet));
+                sheet.remember(&file, conflicts.map(|(name, conflict)| (&**name, conflict)))?;
             }
         }
         ledger.close()?;

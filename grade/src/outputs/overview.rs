@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use labbase::shell::quoted;
+
 use super::details::{AllDetails, Details};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Marks, Row, StudentScore};
 use crate::class::note::Note;
+use crate::class::sheet::CAPPED;
 use crate::class::unused::{Fact, Kind};
 
 /// The minimum number of submissions that a test must have run on before it can be flagged as "nearly all fail".
@@ -13,19 +16,22 @@ const MANY: usize = 5;
 
 const DECIDE: &str = "In matches.csv, say whose each file is. Then rerun the grader.";
 
+const GROUP: &str = "A file may be a group's. Pass a roster with a `group` column, such as Canvas's group set, or give the uploader an `alias`.";
+
+const REPLACED: &str = "its time in --times is that of the upload it replaced; if the time is still right, change it by a second";
+
 /// The concerns that may leave a student without a correct score, most urgent first, each with advice.
-const URGENT: [(Note, &str); 20] = [
+const URGENT: [(Note, &str); 22] = [
     (Note::Unreadable, "Repack the submission and rerun the grader."),
     (Note::GraderFailed, "Rerun the grader. If it fails again, enter a score on your platform."),
     (Note::Unfinished, "Rerun the grader to finish the remaining tests, or give it more time."),
-    (
-        Note::Rejected,
-        "Read the flagged code. Accept it with --reviewed NAME, or uphold the rejection with --confirm NAME.",
-    ),
+    (Note::Rejected, "Read the flagged code, then accept it or uphold the rejection."),
     (
         Note::OtherVersion,
-        "Repack the submission with only the finished version, or keep the graded one with --confirm NAME.",
+        "Repack the submission with only the finished version, or keep the graded one.",
     ),
+    (Note::OtherZero, "Pass --replace-zeros if these are automatic zeros for work that came late."),
+    (Note::OtherGrade, "Choose which one stands."),
     (Note::NeedsTime, "Add the submission time to --times and rerun the grader."),
     (
         Note::Disputed,
@@ -71,7 +77,10 @@ const MINOR: [(Note, &str); 14] = [
         Note::Unused(Kind::Excused),
         "They need no score, and are omitted from the platform import file.",
     ),
-    (Note::Unused(Kind::Grade), "The export replaces it only if it came from an earlier export."),
+    (
+        Note::GradeKept,
+        "This holds until either value changes. They are omitted from the platform import file.",
+    ),
     (Note::Unused(Kind::Upload), "Check that it is not part of the work."),
     (Note::Unused(Kind::Cell), "Check that it does not affect the grade."),
     (Note::TimeUnknown, "Add the submission time to --times and rerun the grader."),
@@ -80,7 +89,7 @@ const MINOR: [(Note, &str); 14] = [
     (Note::Deferred, "`grade term` applies the late penalties."),
     (
         Note::Nothing,
-        "They get 0 points unless their score is withheld. They are omitted from the platform import file.",
+        "They get 0 points unless their score is withheld. The 0 is exported once late work would earn nothing.",
     ),
     (Note::Inferred, "To correct a match, give the file a row in matches.csv."),
     (Note::Ignored, "Only the sources of the labs are graded."),
@@ -89,6 +98,8 @@ const MINOR: [(Note, &str); 14] = [
 pub(crate) struct Overview<'a> {
     pub(crate) book: &'a Gradebook,
     pub(super) details: &'a AllDetails,
+    /// Each student's submissions.
+    pub(super) rows: BTreeMap<&'a str, Vec<&'a Row>>,
     pub(crate) standings: Vec<StudentScore<'a>>,
     /// The tests that at least one submission fails, lowest pass rate first.
     pub(crate) rates: Vec<Rate>,
@@ -150,9 +161,44 @@ impl Concern<'_> {
 
 impl<'a> Overview<'a> {
     pub(crate) fn new(book: &'a Gradebook, details: &'a AllDetails) -> Overview<'a> {
-        let standings = book.standings();
-        let concerns = concerns(book, details, &standings);
-        Overview { book, details, standings, rates: rates(book), concerns }
+        let mut standings = book.standings();
+        // Marks cannot tell one unreadable lab from a failure of the grader.
+        let is_unreadable =
+            |row: &Row| details.get(&row.submission).is_some_and(|it| it.is_unreadable);
+        for one in standings.iter_mut().filter(|one| one.row.is_some_and(is_unreadable)) {
+            let failed = one.withheld.iter_mut().filter(|note| **note == Note::GraderFailed);
+            failed.for_each(|note| *note = Note::Unreadable);
+        }
+        let (rows, rates) = (book.rows_by_student(), rates(book));
+        let overview = Overview { book, details, rows, standings, rates, concerns: Vec::new() };
+        Overview { concerns: overview.concerns(), ..overview }
+    }
+
+    /// Returns the students who have handed something in and have a score. Every statistic is about these.
+    pub(crate) fn scored(&self) -> impl Iterator<Item = (&StudentScore<'a>, f64)> {
+        self.standings.iter().filter_map(|one| Some((one, one.row.and(one.score)?)))
+    }
+
+    /// Returns the mean and the median, if there are any scores.
+    pub(crate) fn averages(&self) -> Option<(f64, f64)> {
+        let mut scores: Vec<f64> = self.scored().map(|(_, score)| score).collect();
+        scores.sort_by(f64::total_cmp);
+        let count = scores.len();
+        let median = f64::midpoint(scores[count.checked_sub(1)? / 2], scores[count / 2]);
+        Some((rounded(scores.iter().sum::<f64>() / count as f64), rounded(median)))
+    }
+
+    pub(crate) fn advice(&self, note: Note) -> &'static str {
+        let is_of_stranger = matches!(note, Note::NotOnRoster | Note::MayBeUnmatched);
+        let has_nothing_to_decide = is_of_stranger && self.book.guesses.waiting.is_empty();
+        if has_nothing_to_decide { GROUP } else { advice(note).unwrap_or_default() }
+    }
+
+    /// Returns the exact options that settle a note about a student.
+    pub(crate) fn remedies(&self, note: Note, one: &StudentScore) -> Vec<String> {
+        let conflict = one.conflict.iter().filter(|it| it.note() == note);
+        let own = self.rows[one.student].iter().filter_map(|row| remedy(self.book, note, row));
+        conflict.map(|it| it.describe(one.student)).chain(own).collect()
     }
 
     pub(crate) fn details(&self, row: &Row) -> Option<&'a Details> {
@@ -169,20 +215,82 @@ impl<'a> Overview<'a> {
         self.details.values().find_map(|details| details.release.as_deref())
     }
 
-    /// Returns the score export's file name and the students missing from it, if there are any.
+    /// Returns the score export's file name and the students missing from it, apart from those who are withheld.
     pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&StudentScore<'a>>)> {
         let (sheet, export) = self.book.export(&self.standings)?;
         let exported = BTreeMap::from_iter(export.scores);
-        let lacks = |standing: &&StudentScore| !exported.contains_key(standing.student);
+        let lacks =
+            |one: &&StudentScore| one.withheld.is_empty() && !exported.contains_key(one.student);
         let left_out: Vec<_> = self.standings.iter().filter(lacks).collect();
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
 
     /// Returns the reasons for which scores are withheld, apart from those of students with work in another shard.
     pub(crate) fn withheld(&self) -> BTreeSet<Note> {
-        let rows = self.book.rows_by_student();
-        let is_here = |one: &&StudentScore| rows[one.student].iter().all(|row| row.marks.is_some());
-        self.standings.iter().filter(is_here).flat_map(|one| one.withheld.clone()).collect()
+        let here = self.standings.iter().filter(|one| self.is_here(one));
+        here.flat_map(|one| one.withheld.clone()).collect()
+    }
+
+    fn is_here(&self, one: &StudentScore) -> bool {
+        self.rows[one.student].iter().all(|row| row.marks.is_some())
+    }
+
+    fn concerns(&self) -> Vec<Concern<'a>> {
+        let mut cases: BTreeMap<Topic, Vec<Case>> = BTreeMap::new();
+        for one @ StudentScore { student: name, row, withheld, .. } in &self.standings {
+            let mut own = self.cases(one);
+            // A withheld student is listed once, under the first reason, with everything else that there is to say.
+            if let Some(&reason) = withheld.first() {
+                let heading = topic(if self.is_here(one) { reason } else { Note::NoScore });
+                own.retain(|((_, note), _)| *note != Some(Note::NoScore));
+                own.sort_by_key(|(topic, _)| *topic != heading);
+                let line = |(topic, Case { text, .. }): (Topic, Case)| match topic {
+                    _ if topic == heading => text,
+                    (title, Some(note)) if withheld.contains(&note) => {
+                        format!("{title}. {}\n{text}", self.advice(note))
+                    }
+                    (title, _) => format!("{title}\n{text}"),
+                };
+                let text = own.into_iter().map(|it| line(it).trim_end().to_owned() + "\n");
+                let text = text.collect::<String>().trim().to_owned();
+                own = vec![(heading, Case { name, row: *row, text })];
+            }
+            for (topic, case) in own {
+                cases.entry(topic).or_default().push(case);
+            }
+        }
+        for name in self.book.export(&self.standings).into_iter().flat_map(|it| it.1.capped) {
+            let case = Case { name, row: None, text: String::new() };
+            cases.entry((CAPPED, None)).or_default().push(case);
+        }
+        let mut concerns: Vec<Concern> = cases
+            .into_iter()
+            .map(|((title, note), cases)| Concern { note, title, cases })
+            .collect();
+        concerns.sort_by_key(Concern::rank);
+        concerns
+    }
+
+    /// Returns everything that staff should know about a student and their submissions.
+    fn cases(&self, one: &StudentScore<'a>) -> Vec<(Topic<'a>, Case<'a>)> {
+        let mut cases = Vec::new();
+        for &row in &self.rows[one.student] {
+            for (topic, text) in row.marks.iter().flat_map(|it| reasons(it, self.details(row))) {
+                cases.push((
+                    topic,
+                    Case { name: &row.submission, row: Some(row), text: text.into() },
+                ));
+            }
+        }
+        // The loop above has listed the findings with their lines. A grade on the platform matters only in a conflict.
+        let needless = [Note::Findings, Note::Unused(Kind::Grade), Note::GradeReplaced];
+        for &note in one.notes.iter().filter(|note| !needless.contains(note)) {
+            let lines =
+                [explanation(note, one.student, one.row, self.book), self.remedies(note, one)];
+            let text = lines.concat().join("\n");
+            cases.push((topic(note), Case { name: one.student, row: one.row, text }));
+        }
+        cases
     }
 
     /// Says why there is no export, if the assignment's points on the platform differ from the tests' total.
@@ -191,13 +299,22 @@ impl<'a> Overview<'a> {
     }
 }
 
-/// Returns the mean and the median, or `None` if `scores` is empty.
-pub(crate) fn averages(scores: &[f64]) -> Option<(f64, f64)> {
-    let mut scores = scores.to_vec();
-    scores.sort_by(f64::total_cmp);
-    let count = scores.len();
-    let median = f64::midpoint(scores[count.checked_sub(1)? / 2], scores[count / 2]);
-    Some((rounded(scores.iter().sum::<f64>() / count as f64), rounded(median)))
+/// Returns what settles a note about one submission, if that depends on the submission.
+pub(crate) fn remedy(book: &Gradebook, note: Note, row: &Row) -> Option<String> {
+    let (marks, name) = (row.marks.as_ref()?, quoted(&row.submission));
+    match note {
+        Note::TimeUnknown | Note::NeedsTime if row.time.is_none() => {
+            book.timed.contains_key(&row.submission).then(|| REPLACED.to_owned())
+        }
+        _ if marks.confirmed => None,
+        Note::Rejected if marks.is_rejected() => {
+            Some(format!("rerun `grade run` with --reviewed {name} or --confirm {name}"))
+        }
+        Note::OtherVersion if marks.passed_over > 0 => {
+            Some(format!("to keep it, rerun `grade run` with --confirm {name}"))
+        }
+        _ => None,
+    }
 }
 
 /// Converts a score out of `most` to a whole number from 0 to `steps`, rounding down.
@@ -217,39 +334,6 @@ fn rates(book: &Gradebook) -> Vec<Rate> {
     }
     rates.sort_by_key(Rate::percent);
     rates
-}
-
-fn concerns<'a>(
-    book: &'a Gradebook,
-    details: &'a AllDetails,
-    standings: &[StudentScore<'a>],
-) -> Vec<Concern<'a>> {
-    let mut cases: BTreeMap<Topic, Vec<Case>> = BTreeMap::new();
-    for row in &book.rows {
-        let Some(marks) = &row.marks else { continue };
-        for (topic, text) in reasons(marks, details.get(&row.submission)) {
-            cases.entry(topic).or_default().push(Case {
-                name: &row.submission,
-                row: Some(row),
-                text: text.to_owned(),
-            });
-        }
-    }
-    for (title, students) in book.export(standings).iter().flat_map(|it| it.1.remarks()) {
-        let case = |name: &&'a str| Case { name, row: None, text: String::new() };
-        cases.insert((title, None), students.iter().map(case).collect());
-    }
-    for StudentScore { student, row, notes, .. } in standings {
-        // The loop above has already listed the scan findings, along with their source lines.
-        for &note in notes.iter().filter(|note| **note != Note::Findings) {
-            let text = explanation(note, student, *row, book).join("\n");
-            cases.entry(topic(note)).or_default().push(Case { name: student, row: *row, text });
-        }
-    }
-    let mut concerns: Vec<Concern> =
-        cases.into_iter().map(|((title, note), cases)| Concern { note, title, cases }).collect();
-    concerns.sort_by_key(Concern::rank);
-    concerns
 }
 
 /// Returns the lines that explain a note about a student. `row` is the submission that counts.

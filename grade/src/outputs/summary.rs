@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::overview::{Concern, Overview, Rate, averages, step};
+use super::overview::{Concern, Overview, Rate, step};
 use crate::class::grade::rounded;
 
 /// The number of terminal lines that the brief summary may use. This leaves one line for the prompt, and one for a
@@ -64,18 +64,17 @@ impl Overview<'_> {
     }
 
     fn distribution(&self) -> Vec<String> {
-        let book = self.book;
-        let scores: Vec<f64> = book.rows.iter().filter_map(|row| book.score(row)).collect();
-        let most = book.max_score();
-        let count = format!("{} of {} submissions have a score", scores.len(), book.rows.len());
-        let Some((mean, median)) = averages(&scores).filter(|_| scores.len() > 1) else {
+        let (scored, most) = (self.scored().count(), self.book.max_score());
+        let submitters = self.standings.iter().filter(|one| one.row.is_some()).count();
+        let count = format!("{scored} of {submitters} students with a submission have a score");
+        let Some((mean, median)) = self.averages().filter(|_| scored > 1) else {
             return vec![count];
         };
         let headline = format!("{count}: mean {mean}, median {median}, of {}", rounded(most));
         let mut lines = vec![headline, String::new()];
 
         let mut bins = [0_usize; 6];
-        for score in scores {
+        for (_, score) in self.scored() {
             bins[step(score, most, 5)] += 1;
         }
         let highest = bins.into_iter().fold(BAR, usize::max);

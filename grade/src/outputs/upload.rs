@@ -76,13 +76,12 @@ fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
     let Gradebook { recipients, groups, viewers, .. } = overview.book;
     let is_canvas = recipients.values().any(|recipient| recipient.upload() == CANVAS);
     let known: BTreeSet<&str> = recipients.values().map(Recipient::user).collect();
-    let rows = overview.book.rows_by_student();
     let mut all: Vec<(BTreeSet<String>, Vec<_>)> = Vec::new();
     for StudentScore { student, row, .. } in &overview.standings {
         let group = groups.get(*student).filter(|_| is_canvas);
         let mut ties = BTreeSet::from_iter(group.map(|name| format!("group {}", key(name))));
         let mut members = vec![*row];
-        for own in rows[student].iter().filter_map(|row| recipients.get(&row.submission)) {
+        for own in overview.rows[student].iter().filter_map(|row| recipients.get(&row.submission)) {
             let shared =
                 viewers.iter().filter(|(_, users)| users.iter().any(|it| it == own.user()));
             ties.extend(shared.clone().map(|it| it.0.clone()).chain([own.submission().into()]));

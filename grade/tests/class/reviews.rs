@@ -14,12 +14,12 @@ fn a_review_covers_one_submission_until_its_sources_change() {
     course.hand_in("al", COUNTER);
     course.hand_in("bo", COUNTER);
     course.run("--out=out", 1);
-    course.expect_in("out/summary.txt", "rejected (2): al, bo\n");
+    course.expect_in("out/summary.txt", "rejection (2): al, bo\n");
     assert!(course.run("--out=out --reviewed=cy", 2).contains("no submission is named `cy`"));
 
     course.run("--out=out --reviewed=al", 1);
     course.expect_in("out/grades.csv", "al,35,");
-    course.expect_in("out/summary.txt", "rejected (1): bo\n");
+    course.expect_in("out/summary.txt", "rejection (1): bo\n");
     course.expect_in("out/summary.txt", "reviewed by staff (1): al\n");
     course.expect_in("out/al/feedback/report.txt", "static (shared by all");
 
@@ -34,7 +34,7 @@ fn a_review_covers_one_submission_until_its_sources_change() {
         assert!(course.run(options, 2).contains("no report on the current sources of `al`"));
     }
     course.run("--out=out", 1);
-    course.expect_in("out/summary.txt", "rejected (1): al\n");
+    course.expect_in("out/summary.txt", "rejection (1): al\n");
     course.run("--out=out --reviewed=al --reviewed=bo", 0);
 }
 

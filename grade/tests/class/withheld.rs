@@ -13,32 +13,32 @@ const LATE: &str =
 const TERM: &str = "seeds = 1\n[assignments.lab]\nlabs = [3, 4]\n\
     due = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
 
-const PASS: &str = r#""pass""#;
-const FAIL: &str = r#""safety""#;
+pub(super) const PASS: &str = r#""pass""#;
+pub(super) const FAIL: &str = r#""safety""#;
 const STATIC: &str = r#"static N: std::sync::Mutex::<u64> = std::sync::Mutex::new(0); "pass""#;
 
 impl Course {
     #[track_caller]
-    fn run_term(&self, options: &[&str], code: i32) -> String {
+    pub(super) fn run_term(&self, options: &[&str], code: i32) -> String {
         let mut term = command(&self.0, &["term", "out", "--root=toy", "--out=term"]);
         term.args(options);
         ended(term, code)
     }
 
     /// Writes a Canvas gradebook as the roster, with this maximum and these grades for Al and Bo.
-    fn export_from_canvas(&self, maximum: u32, [al, bo]: [&str; 2]) {
+    pub(super) fn export_from_canvas(&self, maximum: u32, [al, bo]: [&str; 2]) {
         let rows = format!("Points Possible,,,{maximum}\nAl,11,al,{al}\nBo,12,bo,{bo}");
         self.write("roster.csv", &format!("Student,ID,SIS Login ID,Lab (5)\n{rows}"));
     }
 
     /// Returns the rows of a Canvas import file that have a score.
-    fn scores_in(&self, file: &str) -> String {
+    pub(super) fn scores_in(&self, file: &str) -> String {
         self.read(file).lines().skip(2).collect::<Vec<_>>().join(" ")
     }
 }
 
 #[track_caller]
-fn expect(printed: &str, part: &str) {
+pub(super) fn expect(printed: &str, part: &str) {
     assert!(printed.contains(part), "`{part}` is missing from:\n{printed}");
 }
 
@@ -108,7 +108,7 @@ fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
     expect(&printed, "may be the finished one). Repack");
     expect(&course.run_term(&[], 1), "has 100 points, not 35; pass --scale or --raw");
     assert!(!course.0.join("term/lab-canvas.csv").exists());
-    expect(&course.run_term(&["--scale"], 1), "--reviewed NAME or --confirm NAME");
+    expect(&course.run_term(&["--scale"], 1), "--reviewed al_11 or --confirm al_11");
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "");
 
     fs::remove_dir_all(course.0.join("class/bo_12_902_lab/raft")).unwrap();
@@ -119,7 +119,7 @@ fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
 
     // Al appeals successfully, and the term switches to raw points.
     course.export_from_canvas(100, ["30", "100"]);
-    expect(&course.run_term(&["--raw"], 0), "clear its cell in the roster (1): Al\n");
+    expect(&course.run_term(&["--raw"], 1), "has another grade (1): Al in lab\n");
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
 
     course.export_from_canvas(100, ["", "100"]);
@@ -179,7 +179,7 @@ fn a_term_applies_decisions_with_a_newer_roster_and_exports_nothing_without_one(
     let newer = "Student,ID,SIS Login ID,Lab (5),Quiz (6),Current Score\n\
         Points Possible,,,35,5,(read only)\nAl,11,al,20,5,62.5\nBo,12,bo,35,4,97.5";
     course.write("roster.csv", newer);
-    assert!(!course.run_term(&[], 0).contains("warning"));
+    assert!(!course.run_term(&["--keep-grade=lab=Al"], 0).contains("warning"));
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
 
     course.run("--out=out --roster=roster.csv --assignment=lab", 0);
@@ -190,6 +190,7 @@ fn a_term_applies_decisions_with_a_newer_roster_and_exports_nothing_without_one(
     fs::remove_file(course.0.join("roster.csv")).unwrap();
     expect(&course.run_term(&[], 1), "roster.csv is missing; pass a new download as --roster");
     assert!(!course.0.join("term/lab-canvas.csv").exists());
+    course.expect_in("term/term.csv", "\nAl,al,20,35,");
     course.write("download.csv", newer);
     course.run_term(&["--roster=download.csv"], 0);
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
@@ -237,9 +238,10 @@ fn an_export_fits_the_platform_and_replaces_only_its_own_grades() {
     course.export_from_canvas(100, ["30.00", "0.00"]);
     course.hand_in("bo_12_902_lab", PASS);
     for _ in 0..2 {
-        expect(&course.run(&format!("{run} --out=out --scale"), 0), "in the roster (1): Al\n");
+        expect(&course.run(&format!("{run} --out=out --scale"), 1), "has another grade (1): Al\n");
         assert_eq!(course.scores_in("out/canvas.csv"), "Bo,12,,100");
     }
+    course.run(&format!("{run} --out=out --scale --keep-grade=Al"), 0);
     ended(command(&course.0, &["merge", "out", "--out=merged"]), 0);
     assert_eq!(course.scores_in("merged/canvas.csv"), "Bo,12,,100");
 

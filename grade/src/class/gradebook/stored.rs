@@ -19,7 +19,8 @@ use crate::files::read_json;
 /// 5. `viewers`, the state of `matches.csv` in `guesses`, and `is_other_type` in `recipients`
 /// 6. `numbers` in `deadlines`
 /// 7. `has_rejected_lab` and `confirmed` in marks, `committed` in claims, and `raw` and `grades` in `sheet`
-const VERSION: u32 = 7;
+/// 8. `timed`, and `absent` in `sheet`
+const VERSION: u32 = 8;
 
 impl Gradebook {
     /// Reads the gradebook in a grading run's output folder.
@@ -62,11 +63,13 @@ impl Gradebook {
     fn version(&self) -> u32 {
         let can_open = self.recipients.values().all(Recipient::can_open);
         let mut marks = self.rows.iter().filter_map(|row| row.marks.as_ref());
-        if marks.any(|marks| marks.has_rejected_lab || marks.confirmed)
+        if !self.timed.is_empty() || self.sheet.iter().any(|sheet| !sheet.absent.is_empty()) {
+            VERSION
+        } else if marks.any(|marks| marks.has_rejected_lab || marks.confirmed)
             || self.deadlines.claims.values().any(|claim| claim.committed.is_some())
             || self.sheet.iter().any(|sheet| sheet.raw || !sheet.grades.is_empty())
         {
-            VERSION
+            7
         } else if !self.deadlines.numbers.is_empty() {
             6
         } else if !self.guesses.rows.is_empty() || !self.viewers.is_empty() || !can_open {
@@ -85,6 +88,8 @@ impl Gradebook {
         book.guesses = Guesses::default();
         book.recipients.clear();
         book.viewers.clear();
+        book.timed.clear();
+        book.sheet.iter_mut().for_each(|sheet| sheet.absent.clear());
         book
     }
 }

@@ -72,7 +72,7 @@ fn canvas_marks_are_checked_against_the_times() {
     assert_eq!(unmarked(Tables { trust_policy: true, ..in_utc() }), "Al 70; Bo 100");
     assert_eq!(
         scores(&files, roster, "", Tables::default()),
-        "Al 100 time unknown; Bo ? marked late, time unknown"
+        "Al 100; Bo ? marked late, time unknown"
     );
     assert_eq!(read(roster, [25, 26], in_utc()), "Al 100; Bo 90");
     assert_eq!(

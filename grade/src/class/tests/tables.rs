@@ -258,7 +258,8 @@ fn a_moodle_worksheet_serves_as_roster_times_and_export() {
     let gradebook = "First name,Last name,ID number,Email address\nOmar,Ruiz,71,o@example.edu\nAl,Wu,72,a@example.edu";
     let (file, summary) = sheet(&class(&MOODLE, gradebook, "", Tables::default()).unwrap());
     assert_eq!(file, "Email address,raftlab\no@example.edu,80\n");
-    assert!(summary.contains("not in moodle.csv (2): Al Wu, Zoë Brandt_71"), "{summary}");
+    assert!(summary.contains("one of those not on the roster (1): Al Wu\n"), "{summary}");
+    assert!(summary.contains("not in moodle.csv (1): Zoë Brandt_71"), "{summary}");
 }
 
 #[test]

@@ -125,12 +125,14 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
             let class = class(&[file], table, "", options).unwrap();
             let mut sheet = class.sheet.unwrap();
             sheet.recall(&path).unwrap();
-            sheet.protect(&class.known.unused);
-            let export = sheet.export(total, [(&*class.entries[0].student, score)].into_iter());
+            sheet.compare(&class.known.unused);
+            let al = &*class.entries[0].student;
+            let is_final = sheet.conflict(total, al, score, false).is_none();
+            let export = sheet.export(total, is_final.then_some((al, score)).into_iter());
             ledger::save(&path, sheet.text(total, &export).unwrap()).unwrap();
-            sheet.remember(&path).unwrap();
-            assert_eq!(export.scores.len() + export.kept.len(), 1, "{roster}");
-            export.kept.is_empty()
+            sheet.remember(&path, []).unwrap();
+            assert_eq!(export.scores.len(), usize::from(is_final), "{roster}");
+            is_final
         };
         assert!(is_exported("", 24.5) && is_exported("", 28.0), "{roster}");
         assert!(is_exported("24.50", 35.0), "{roster}");
@@ -151,8 +153,13 @@ fn a_grade_is_kept_in_the_default_column_and_for_a_student_without_a_number() {
         let first = sheet.export(total, scores(30.0, 10.0).into_iter());
         ledger::save(&path, sheet.text(total, &first).unwrap()).unwrap();
         sheet.recall(&path).unwrap();
-        sheet.protect(&class.known.unused);
-        sheet.export(total, scores(35.0, 10.0).into_iter()).kept.join(" ").to_lowercase()
+        sheet.compare(&class.known.unused);
+        let differs = |it: &(&str, f64)| sheet.conflict(total, it.0, it.1, false).is_some();
+        scores(35.0, 10.0)
+            .into_iter()
+            .filter(differs)
+            .map(|it| it.0.to_lowercase())
+            .collect::<String>()
     };
     assert_eq!(kept("Student,ID,SIS Login ID,raftlab (7)\nAl,11,al,30\nBo,12,bo,30", None), "bo");
     let header = "OrgDefinedId,Username,Lab Points Grade <Numeric>,End-of-Line Indicator";

@@ -85,7 +85,13 @@ fn account(course: &Course, scorers: &mut [Option<Scorer>], student: &Student) -
                 total = total.zip(entry.score).map(|(total, score)| total + weighted(score));
                 max_total += weighted(most);
             }
-            _ => entry.slip_days = None,
+            _ => {
+                let has_grade = scorer
+                    .as_ref()
+                    .is_some_and(|it| it.has_grade(student) && !it.is_excused(student));
+                entry.notes.extend(has_grade.then_some(Note::NotExcusedThere));
+                entry.slip_days = None;
+            }
         }
         entries.push(entry);
     }

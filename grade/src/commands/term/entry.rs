@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::class::conflict::Conflict;
 use crate::class::note::Note as OfRun;
+use crate::class::unused::Kind;
 use crate::outputs::overview::advice;
 
 /// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.
@@ -10,8 +12,8 @@ use crate::outputs::overview::advice;
 pub(super) struct Entry {
     /// The student's name in the grading run. The score is exported to the platform under this name.
     ///
-    /// `None` if the score must not be exported. For example, a student who is missing from the grading run may get a
-    /// zero, but that zero is not exported.
+    /// `None` if the score must not be exported. For example, the 0 for missing work is not exported while that work
+    /// could still earn points.
     pub(super) member: Option<String>,
     /// The name of the submission that the score is based on.
     pub(super) submission: Option<String>,
@@ -20,31 +22,28 @@ pub(super) struct Entry {
     pub(super) days_late: Option<u64>,
     pub(super) slip_days: Option<u64>,
     pub(super) notes: BTreeSet<Note>,
+    /// The student's name in the grading run, and their other grade on the platform.
+    pub(super) conflict: Option<(String, Conflict)>,
+    /// The exact options that settle some of the notes.
+    pub(super) remedies: Vec<(Note, String)>,
 }
 
-/// A note on a student's `Entry`. The variants that leave a score unresolved are declared first, so they sort first.
+/// A note on a student's `Entry`. The summary lists them in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Note {
     NoScore,
-    /// The score is withheld for a reason that must be resolved in the grading run.
-    InDoubt(OfRun),
-    TimeUnknown,
-    Disputed,
+    /// A note that a grading run can have too.
+    Shared(OfRun),
     OrderUnknown,
     Absent,
-    MayBeUnmatched,
     BalanceUnknown,
-    Findings,
-    UnmatchedFile,
-    NotOnRoster,
     NotInSheet,
     Differs,
     NotAccepted,
-    NothingHandedIn,
-    Extended,
-    Inferred,
     ByHand,
     Excused,
+    /// `--exceptions` excuses the student, but the platform has a grade for them.
+    NotExcusedThere,
     /// The platform lists the student as excused. The export leaves that status alone, even though `--exceptions` gives
     /// the student a score.
     ExcuseStays,
@@ -69,6 +68,7 @@ pub(super) fn agreed(outcomes: &[Outcome]) -> Entry {
         days_late: common(entries().map(|entry| entry.days_late)),
         slip_days: common(outcomes.iter().flat_map(|one| &one.spent).map(|spent| Some(*spent))),
         notes: entries().flat_map(|entry| entry.notes.clone()).collect(),
+        ..Entry::default()
     };
     if entry.score.is_none() && entries().any(|entry| entry.score.is_some()) {
         entry.notes.insert(Note::BalanceUnknown);
@@ -99,14 +99,12 @@ impl Outcome {
 }
 
 impl From<OfRun> for Note {
-    /// Converts a reason to withhold a score.
     fn from(reason: OfRun) -> Note {
         match reason {
             OfRun::Unreadable | OfRun::GraderFailed | OfRun::Unfinished => Note::NoScore,
-            OfRun::TimeUnknown | OfRun::NeedsTime => Note::TimeUnknown,
-            OfRun::Disputed => Note::Disputed,
+            OfRun::NeedsTime => Note::Shared(OfRun::TimeUnknown),
             OfRun::Unordered => Note::OrderUnknown,
-            _ => Note::InDoubt(reason),
+            _ => Note::Shared(reason),
         }
     }
 }
@@ -115,23 +113,15 @@ impl Note {
     pub(super) fn text(self) -> &'static str {
         match self {
             Note::NoScore => "needs staff, or is not graded yet",
-            Note::InDoubt(reason) => reason.text(),
+            Note::Shared(note) => note.text(),
             Note::ExcuseStays => "stays excused on the platform",
-            Note::TimeUnknown => "time unknown",
-            Note::Disputed => OfRun::Disputed.text(),
+            Note::NotExcusedThere => "not excused on the platform",
             Note::OrderUnknown => "unknown which submission is the last",
             Note::Absent => "not in the grading",
-            Note::MayBeUnmatched => "may be one of those not on the roster",
             Note::BalanceUnknown => "depends on the slip days of an earlier assignment",
-            Note::Findings => OfRun::Findings.text(),
-            Note::NotOnRoster => "not on the roster",
             Note::NotInSheet => "has no id for the platform's file",
             Note::Differs => "has another score in the grading's own files",
             Note::NotAccepted => "a submission came too late",
-            Note::NothingHandedIn => "nothing handed in",
-            Note::Extended => OfRun::Extended.text(),
-            Note::Inferred => OfRun::Inferred.text(),
-            Note::UnmatchedFile => OfRun::UnmatchedFile.text(),
             Note::ByHand => "score by hand",
             Note::Excused => "excused",
         }
@@ -139,29 +129,34 @@ impl Note {
 
     /// Returns what staff should do about this note, if anything.
     pub(super) fn remedy(self) -> Option<&'static str> {
-        match self {
-            Note::NoScore => Some("rerun `grade run` to finish, or set `score` in --exceptions"),
-            Note::InDoubt(OfRun::Rejected) => Some(
-                "rerun `grade run` with --reviewed NAME or --confirm NAME, or set `score` in --exceptions",
-            ),
-            Note::InDoubt(OfRun::LaterCommit) => advice(OfRun::LaterCommit),
-            Note::InDoubt(_) => {
-                Some("see the grading run's index.html, or set `score` in --exceptions")
-            }
-            Note::TimeUnknown => Some("rerun `grade run` with --times, or remove `due`"),
-            Note::Disputed => {
-                Some("check `due`, set `extra_days` in --exceptions, or pass --trust-policy")
-            }
-            Note::OrderUnknown => Some("rerun `grade run` with --times"),
-            Note::Absent => Some("set `excused`, `dropped`, `score` or `name` in --exceptions"),
-            Note::MayBeUnmatched | Note::NotOnRoster => {
-                Some("see the grading run's matches.csv, or set `name` in --exceptions")
-            }
-            Note::Findings => {
-                Some("the score stands; read the flagged code in the grading run's index.html")
-            }
-            Note::BalanceUnknown => Some("grade or resolve that assignment first"),
-            _ => None,
-        }
+        Some(match self {
+            Note::NoScore => "rerun `grade run` to finish, or set `score` in --exceptions",
+            Note::OrderUnknown => "rerun `grade run` with --times",
+            Note::Absent => "set `excused`, `dropped`, `score` or `name` in --exceptions",
+            Note::BalanceUnknown => "grade or resolve that assignment first",
+            Note::NotExcusedThere => "excuse them there too, or its grade still counts",
+            Note::Shared(note) => match note {
+                OfRun::LaterCommit
+                | OfRun::OtherZero
+                | OfRun::OtherGrade
+                | OfRun::Unused(Kind::UnknownGrade) => advice(note)?,
+                OfRun::Nothing => "the 0 is exported once late work would earn nothing",
+                OfRun::TimeUnknown => "rerun `grade run` with --times, or remove `due`",
+                OfRun::Disputed => {
+                    "check `due`, set `extra_days` in --exceptions, or pass --trust-policy"
+                }
+                OfRun::MayBeUnmatched | OfRun::NotOnRoster => {
+                    "see the grading run's index.html, or set `name` in --exceptions"
+                }
+                OfRun::Findings => {
+                    "the score stands; read the flagged code in the grading run's index.html"
+                }
+                OfRun::Extended | OfRun::Inferred | OfRun::GradeKept | OfRun::GradeReplaced => {
+                    return None;
+                }
+                _ => "see the grading run's index.html, or set `score` in --exceptions",
+            },
+            _ => return None,
+        })
     }
 }

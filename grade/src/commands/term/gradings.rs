@@ -96,14 +96,16 @@ pub(super) fn assign(
         let mut graded = Graded::new(folder, settings, book);
         if let Some(sheet) = &mut graded.sheet {
             if !sheet.scale && !sheet.raw {
-                (sheet.scale, sheet.raw) =
-                    (options.scale && sheet.maximum > Some(0.0), options.raw);
+                (sheet.scale, sheet.raw) = (options.scale, options.raw);
             }
+            sheet.choose(options.choices.within(&assignment.name))?;
             // A grading run that was not made for an assignment may have exported its own scores.
             sheet.recall(&folder.join(&sheet.file))?;
             out.map_or(Ok(()), |out| sheet.recall(&out.join(export_name(assignment, sheet))))?;
-            graded.roster_error = sheet.refresh(&tables, &options.roster).err();
-            sheet.protect(&graded.book.unused);
+            let Gradebook { rows, unused, .. } = &mut graded.book;
+            let submitters = rows.iter().map(|row| &*row.student).collect();
+            graded.roster_error =
+                sheet.refresh(&tables, &options.roster, &submitters, unused).err();
         }
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
@@ -115,6 +117,14 @@ pub(super) fn assign(
         }
     }
     ensure!(!found.is_empty(), "none of the paths contains a grading run");
+    for name in options.choices.names() {
+        let run = name.split_once('=').and_then(|(assignment, _)| found.get(assignment));
+        let has_export = run.is_some_and(|run| run.sheet.is_some());
+        ensure!(
+            has_export,
+            "`{name}` must be ASSIGNMENT=STUDENT, for an assignment with an export"
+        );
+    }
     Ok(course.assignments.iter().map(|assignment| found.remove(&*assignment.name)).collect())
 }
 

@@ -8,6 +8,7 @@ use super::Term;
 use super::account::Account;
 use super::entry::Entry;
 use crate::class::grade::rounded;
+use crate::class::note::Note;
 use crate::files::text::counted;
 use crate::outputs::FEEDBACK;
 
@@ -50,7 +51,8 @@ impl Term {
             if let Some(days @ 1..) = *slip_days {
                 writeln!(text, "  {} spent", counted(days, "slip day"))?;
             }
-            if let Some((raw, score)) = raw_score.zip(*score).filter(|(raw, score)| raw > score) {
+            let own = raw_score.zip(*score).filter(|_| !notes.contains(&Note::GradeKept.into()));
+            if let Some((raw, score)) = own.filter(|(raw, score)| raw > score) {
                 let lost = rounded(raw - score);
                 writeln!(
                     text,

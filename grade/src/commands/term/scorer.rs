@@ -14,6 +14,7 @@ use crate::class::gradebook::{Gradebook, Row};
 use crate::class::note::Note as OfRun;
 use crate::class::sheet::Sheet;
 use crate::class::unused::Kind;
+use crate::outputs::overview::remedy;
 use crate::policy::course::Assignment;
 use crate::policy::late::{Counts, Late};
 
@@ -88,7 +89,7 @@ impl<'a> Scorer<'a> {
 
     /// Returns the student's outcome. `available` is the number of slip days that the student may spend.
     pub(super) fn outcome(&mut self, student: &Student, available: u64) -> Result<Outcome> {
-        let Assignment { name, .. } = self.assignment;
+        let Assignment { name, rules, .. } = self.assignment;
         let by_hand = student.exception.score.get(name).copied();
         let most = rounded(self.book.max_score());
         ensure!(
@@ -109,12 +110,15 @@ impl<'a> Scorer<'a> {
                 raw_score: by_hand,
                 ..Entry::default()
             }),
-            (Some(row), _) => {
-                let extension = student.exception.extra_days.get(name);
-                let extension = extension.or(self.grading.book.roster.get(&row.student));
-                let extra_days = extension.copied().unwrap_or(0);
+            (Some(_), _) => {
+                let extra_days = self.extra_days(student);
+                let is_free = rules.percent_per_day <= 0.0 && rules.max_days_late.is_none();
+                let is_moot = |row| is_free || by_hand.or(self.book.score(row)) == Some(0.0);
                 // Without the late days, the slip days are unknown too.
-                let open = |row| self.lateness(row, extra_days).doubt().map(Note::from);
+                let open = |row| match self.lateness(row, extra_days) {
+                    Lateness::Unknown if available == 0 && is_moot(row) => None,
+                    lateness => lateness.doubt().map(Note::from),
+                };
                 if let Some(note) = rows.iter().find_map(open) {
                     let raw_score = by_hand.or(common(rows.iter().map(|row| self.book.score(row))));
                     Outcome::unknown(Entry { raw_score, ..Entry::noted(note) }, available)
@@ -126,6 +130,18 @@ impl<'a> Scorer<'a> {
         outcome.entry.member = member.cloned();
         outcome.entry.notes.extend(by_hand.map(|_| Note::ByHand));
         Ok(outcome)
+    }
+
+    fn extra_days(&self, student: &Student) -> u64 {
+        let in_roster = || self.grading.book.roster.get(student.members.get(&self.n)?);
+        *student.exception.extra_days.get(&self.assignment.name).or_else(in_roster).unwrap_or(&0)
+    }
+
+    /// Returns the late policy for a student who may spend `available` slip days.
+    fn late(&self, available: u64) -> Option<Late> {
+        let Assignment { due, rules, .. } = self.assignment;
+        let free_days = rules.free_days.saturating_add(available);
+        due.map(|due| Late { due, free_days, percent_per_day: rules.percent_per_day })
     }
 
     fn lateness(&self, row: &Row, extra_days: u64) -> Lateness {
@@ -141,9 +157,7 @@ impl<'a> Scorer<'a> {
         extra_days: u64,
         available: u64,
     ) -> Outcome {
-        let Assignment { due, rules, .. } = self.assignment;
-        let free_days = rules.free_days.saturating_add(available);
-        let late = due.map(|due| Late { due, free_days, percent_per_day: rules.percent_per_day });
+        let (rules, late) = (&self.assignment.rules, self.late(available));
         let lateness: BTreeMap<&str, Lateness> =
             rows.iter().map(|row| (&*row.submission, self.lateness(row, extra_days))).collect();
         let days = |row: &Row| lateness[&*row.submission].days().unwrap_or(0);
@@ -172,15 +186,15 @@ impl<'a> Scorer<'a> {
             (None, Counts::Best) => accepted,
             _ => Vec::from_iter(accepted.pop()),
         };
-        entry.days_late = common(may_count.iter().map(|row| Some(days(row))));
+        entry.days_late = common(may_count.iter().map(|row| lateness[&*row.submission].days()));
         if withheld.is_empty() {
             let row = may_count[0];
             entry.submission = Some(row.submission.clone());
             if matches!(lateness[&*row.submission], Lateness::Extended(_)) {
-                entry.notes.insert(Note::Extended);
+                entry.notes.insert(OfRun::Extended.into());
             }
             if row.has_findings() && by_hand.is_none() {
-                entry.notes.insert(Note::Findings);
+                entry.notes.insert(OfRun::Findings.into());
             }
             entry.raw_score = by_hand.or(book.score(row));
             entry.score = entry.raw_score.map(|score| score * share(row));
@@ -202,14 +216,28 @@ impl<'a> Scorer<'a> {
         let is_apart = |other: &Vec<usize>| other.iter().all(|n| !student.members.contains_key(n));
         let may_be_another = self.has_strays || (!is_member && self.presences.iter().any(is_apart));
         if may_be_another {
-            let note = if is_member { Note::MayBeUnmatched } else { Note::Absent };
+            let note = if is_member { OfRun::MayBeUnmatched.into() } else { Note::Absent };
             return Outcome::unknown(Entry::noted(note), available);
         }
         // A student who is not on this run's roster may have joined the course later or left it, so do not give a zero.
         if !is_member && !self.grading.book.roster.is_empty() {
             return Outcome::spending_nothing(Entry::noted(Note::Absent));
         }
-        Outcome::spending_nothing(Entry { score: Some(0.0), ..Entry::noted(Note::NothingHandedIn) })
+        let has_missed = |member: &&String| {
+            let own = self.grading.sheet.as_ref().and_then(|sheet| sheet.absent.get(*member));
+            self.late(available).zip(own).is_some_and(|(late, own)| {
+                let days =
+                    self.book.deadlines.days_by_now(late.due, *own, self.extra_days(student));
+                late.share(days) <= 0.0
+                    || self.assignment.rules.max_days_late.is_some_and(|most| days > most)
+            })
+        };
+        let member = student.members.get(&self.n).filter(has_missed).cloned();
+        Outcome::spending_nothing(Entry {
+            member,
+            score: Some(0.0),
+            ..Entry::noted(OfRun::Nothing.into())
+        })
     }
 
     /// Adds notes to `entry`. These notes do not depend on how many slip days the student has left.
@@ -217,15 +245,14 @@ impl<'a> Scorer<'a> {
         let Some(member) = student.members.get(&self.n) else { return };
         let is_named = student.exception.name.contains_key(&self.assignment.name);
         if self.grading.lacks_on_roster(member) && !is_named {
-            entry.notes.insert(Note::NotOnRoster);
+            entry.notes.insert(OfRun::NotOnRoster.into());
         }
         let guesses = &self.grading.book.guesses;
         if entry.submission.as_ref().is_some_and(|name| guesses.inferred.contains_key(name)) {
-            entry.notes.insert(Note::Inferred);
+            entry.notes.insert(OfRun::Inferred.into());
         }
-        let is_noted = entry.notes.contains(&OfRun::UnmatchedFile.into());
-        if guesses.unmatched.contains_key(member) && !is_noted {
-            entry.notes.insert(Note::UnmatchedFile);
+        if guesses.unmatched.contains_key(member) {
+            entry.notes.insert(OfRun::UnmatchedFile.into());
         }
         if self.is_excused(student) {
             entry.member = None;
@@ -239,5 +266,36 @@ impl<'a> Scorer<'a> {
         if scores.is_some_and(|(own, score)| (own - score).abs() > 0.001) {
             entry.notes.insert(Note::Differs);
         }
+        for note in &entry.notes {
+            let Note::Shared(shared) = *note else { continue };
+            let rows = self.grading.members[member].rows.iter();
+            entry
+                .remedies
+                .extend(rows.filter_map(|row| Some((*note, remedy(&self.book, shared, row)?))));
+        }
+        self.compare(member, entry);
+    }
+
+    /// Withholds a score that conflicts with the platform's grade, or applies the staff's choice.
+    fn compare(&self, member: &str, entry: &mut Entry) {
+        let is_absent = entry.notes.contains(&OfRun::Nothing.into());
+        let sheet = self.grading.sheet.as_ref().zip(entry.score);
+        let conflict =
+            sheet.and_then(|(it, score)| it.conflict(self.book.total(), member, score, is_absent));
+        let Some(conflict) = conflict else { return };
+        let (note, name) = (conflict.note().into(), format!("{}={member}", self.assignment.name));
+        entry.score = conflict.points;
+        entry.member = (conflict.keeps == Some(false)).then(|| member.to_owned());
+        entry.notes.insert(note);
+        entry.remedies.extend(
+            (conflict.note() == OfRun::OtherGrade).then(|| (note, conflict.describe(&name))),
+        );
+        entry.conflict = Some((member.to_owned(), conflict));
+    }
+
+    /// Returns `true` if the platform has a grade for the student.
+    pub(super) fn has_grade(&self, student: &Student) -> bool {
+        let both = self.grading.sheet.as_ref().zip(student.members.get(&self.n));
+        both.is_some_and(|(sheet, member)| sheet.shown.contains_key(member))
     }
 }

@@ -103,14 +103,20 @@ pub(super) fn identify(
 }
 
 /// Removes a member from `open` by name, and returns the member's exact name. Staff type `name` by hand, so the lookup
-/// ignores case and punctuation. If several members then match, it requires an exact match.
+/// ignores case, punctuation and the order of words. If several members then match, it requires an exact match.
 fn take<'a>(open: &mut Open<'a>, name: &str) -> Option<&'a str> {
-    let similar = open.keys().filter(|member| text::key(member) == text::key(name));
+    let similar =
+        open.keys().filter(|it| text::key(it) == text::key(name) || words(it) == words(name));
     let member = match similar.collect::<Vec<_>>()[..] {
         [only] => only,
         _ => name,
     };
     open.remove_entry(member).map(|(member, _)| member)
+}
+
+/// Returns the words of a name in no order, so that `Ada Lovelace` equals `Lovelace, Ada`.
+fn words(name: &str) -> BTreeSet<String> {
+    name.split([' ', ',']).map(text::key).filter(|word| !word.is_empty()).collect()
 }
 
 /// Matches the members of the `n`-th grading run to known students, and adds the rest as new students.
@@ -207,10 +213,11 @@ fn find(
     who: &str,
     members: &[(usize, &Graded, &str)],
 ) -> Result<Option<usize>> {
-    let ways: [&dyn Fn(&Student) -> bool; 3] = [
+    let ways: [&dyn Fn(&Student) -> bool; 4] = [
         &|student| student.name == who,
         &|student| student.spellings().any(|spelling| spelling == who),
         &|student| student.spellings().any(|spelling| text::key(spelling) == text::key(who)),
+        &|student| student.names.iter().any(|name| words(name) == words(who)),
     ];
     let those = |is_meant: &dyn Fn(&Student) -> bool| -> Vec<usize> {
         (0..students.len()).filter(|at| is_meant(&students[*at])).collect()

@@ -1,4 +1,4 @@
-//! Formats the summary that `grade term` prints. The summary's length does not grow with the size of the class.
+//! Formats the summary that `grade term` prints.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -9,6 +9,7 @@ use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
 use crate::class::grade::rounded;
+use crate::class::sheet::CAPPED;
 use crate::policy::course::Assignment;
 use crate::policy::time::Time;
 
@@ -64,18 +65,22 @@ impl Term {
     }
 
     fn attention(&self, text: &mut String) -> fmt::Result {
-        let mut lists: BTreeMap<Note, Vec<String>> = BTreeMap::new();
+        let mut lists: BTreeMap<Note, [Vec<String>; 2]> = BTreeMap::new();
         for (n, assignment) in self.course.assignments.iter().enumerate() {
             for account in &self.accounts {
-                for note in &account.entries[n].notes {
-                    let who = format!("{} in {}", account.student, assignment.name);
-                    lists.entry(*note).or_default().push(who);
+                let Entry { notes, remedies, .. } = &account.entries[n];
+                let who = format!("{} in {}", account.student, assignment.name);
+                for note in notes {
+                    lists.entry(*note).or_default()[0].push(who.clone());
+                }
+                for (note, remedy) in remedies {
+                    lists.entry(*note).or_default()[1].push(format!("{who}: {remedy}"));
                 }
             }
         }
-        for (note, who) in lists {
+        for (note, [who, remedies]) in lists {
             writeln!(text, "{} ({}): {}", note.text(), who.len(), first_names(&who))?;
-            if let Some(remedy) = note.remedy() {
+            for remedy in note.remedy().into_iter().chain(remedies.iter().map(String::as_str)) {
                 writeln!(text, "  {remedy}")?;
             }
         }
@@ -84,8 +89,8 @@ impl Term {
             for warning in grading.obstacle().into_iter().chain(other_deadline(grading, *due)) {
                 writeln!(text, "{name}: {warning}")?;
             }
-            for (title, students) in self.export(n).iter().flat_map(|it| it.2.remarks()) {
-                writeln!(text, "{name}: {title} ({}): {}", students.len(), students.join("; "))?;
+            if let Some(capped) = self.export(n).map(|it| it.2.capped).filter(|it| !it.is_empty()) {
+                writeln!(text, "{name}: {CAPPED} ({}): {}", capped.len(), capped.join("; "))?;
             }
         }
         Ok(())

@@ -35,7 +35,7 @@ struct Column {
 
 impl Page<'_> {
     pub(super) fn students(&mut self) -> fmt::Result {
-        let Overview { book, standings, concerns, .. } = self.overview;
+        let Overview { book, standings, concerns, rows, .. } = self.overview;
         let columns = self.columns();
         let most = rounded(book.max_score());
         self.html.push_str("<section id=students><h2>Students</h2>\n");
@@ -56,13 +56,13 @@ impl Page<'_> {
 
         let cases = concerns.iter().flat_map(|one| one.cases.iter().map(|case| (case, one.title)));
         let notes = grouped(cases.filter_map(|(it, title)| Some((&*it.row?.submission, title))));
-        let rows = self.rows.clone();
         let mut standings = Vec::from_iter(standings);
         let rank = |standing: &StudentScore| standing.score.unwrap_or(f64::INFINITY);
         standings.sort_by(|a, b| rank(a).total_cmp(&rank(b)));
         for standing in standings {
             let StudentScore { student, row: counted, score, .. } = standing;
             write!(self.html, "<tr><th>{}<td><b>{}</b>", link(student, *counted), number(*score))?;
+            self.html.push_str(if standing.withheld.is_empty() { "" } else { "withheld" });
             self.points(*counted, &columns)?;
             let general = standing.notes.iter().map(|note| note.text()).collect();
             let own = counted.and_then(|row| notes.get(&*row.submission)).unwrap_or(&general);

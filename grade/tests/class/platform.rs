@@ -1,0 +1,206 @@
+//! Follows the grader's scores and the platform's gradebook through a term, in which they must not disagree in silence.
+
+use std::fs;
+
+use super::withheld::{FAIL, PASS, expect};
+use super::{Course, ended};
+use crate::common::command;
+
+const TERM: &str = "seeds = 1\n[assignments.lab]\nlabs = [3, 4]\n\
+    due = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
+const RUN: &str = "--out=out --assignment=lab --roster=roster.csv --times=times.csv";
+
+/// Returns a course in which Al's work came a day late and earns 31.5 of 35 points. Bo's came on time, and earns none.
+fn course(name: &str, policy: &str) -> Course {
+    let course = Course::new(name, policy, 0);
+    course.hand_in("al_LATE_11_901_lab", PASS);
+    course.hand_in("bo_12_902_lab", FAIL);
+    course.write("times.csv", "submission,time\nal_11,2026-11-26T12:00Z");
+    course.export_from_canvas(35, ["", ""]);
+    course
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn the_term_follows_a_choice_until_either_value_changes() {
+    let course = course("platform-term", TERM);
+    assert!(!course.run(RUN, 0).contains("time unknown"));
+    course.export_from_canvas(35, ["0.00", "20.00"]);
+    let printed = course.run_term(&[], 1);
+    expect(&printed, "the platform has a 0 (1): Al in lab\n  Pass --replace-zeros");
+    expect(&printed, "20 on the platform, 0 here: pass --keep-grade 'lab=Bo' or --replace-grade");
+    course.expect_in("term/term.csv", "\nAl,al,,35,");
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "");
+
+    course.run_term(&["--replace-zeros"], 1);
+    expect(&course.run_term(&["--keep-grade=Bo"], 2), "must be ASSIGNMENT=STUDENT");
+    expect(&course.run_term(&["--keep-grade=lab=Cy"], 2), "has no student `Cy`");
+    course.run_term(&["--keep-grade=lab=Bo"], 0);
+    course.run(RUN, 0);
+    course.run_term(&[], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,31.5");
+    course.expect_in("term/term.csv", "\nBo,bo,20,35,");
+    course.expect_in("term/feedback/Bo.txt", "lab: 20 of 35 points\n  the platform's grade stands");
+
+    // Staff upload the export, and later give Al a 0 for cheating. Keeping it outlasts the next batch of zeros.
+    course.export_from_canvas(35, ["31.50", "20.00"]);
+    course.run_term(&[], 0);
+    course.export_from_canvas(35, ["0.00", "20.00"]);
+    course.run_term(&[], 1);
+    course.run_term(&["--keep-grade=lab=Al"], 0);
+    course.run_term(&["--replace-zeros"], 0);
+    course.expect_in("term/feedback/Al.txt", "lab: 0 of 35 points\n  1 day late\n  the platform's");
+
+    course.write("exceptions.toml", "students.Bo.score.lab = 25");
+    let by_hand = "--exceptions=exceptions.toml";
+    expect(&course.run_term(&[by_hand], 1), "20 on the platform, 25 here");
+    course.run_term(&[by_hand, "--replace-grade=lab=Bo"], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,25");
+    course.export_from_canvas(35, ["0.00", "21.00"]);
+    expect(&course.run_term(&[by_hand], 1), "21 on the platform, 25 here");
+
+    // A cell that is not a number counts too, although it is newer than the grading run.
+    course.export_from_canvas(35, ["EX", "B+"]);
+    expect(&course.run_term(&[], 1), "a grade cell needs manual review (1): Bo in lab");
+    course.expect_in("term/term.csv", "\nAl,al,0,0,");
+    course.run(RUN, 1);
+    course.export_from_canvas(35, ["", ""]);
+    course.run_term(&[], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,31.5 Bo,12,,0");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_single_assignment_follows_a_choice_in_its_export_table_and_report() {
+    let late = "seeds = 1\n[late]\ndue = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
+    let course = course("platform-run", late);
+    course.export_from_canvas(70, ["0", "40"]);
+    let run = |options: &str, code| course.run(&format!("{RUN} {options}"), code);
+    expect(&run("--scale", 1), "Bo: 40 on the platform, 0 here: pass --keep-grade Bo or");
+    course.expect_in("out/bo_12/feedback/report.txt", "on hold");
+    course.expect_in("out/index.html", "withheld: needs staff, the platform has a 0");
+    assert_eq!(course.read("out/summary.txt").matches("Bo").count(), 1);
+
+    for options in ["--scale --replace-zeros --keep-grade=Bo", "--scale"] {
+        run(options, 0);
+        assert_eq!(course.scores_in("out/canvas.csv"), "Al,11,,63");
+        course.expect_in("out/students.csv", "\nBo,20,35,");
+        course.expect_in("out/bo_12/feedback/report.txt", "it counts as 20 points");
+        course.expect_in("out/summary.txt", "mean 25.75");
+        course.expect_in("out/index.html", "<b>25.75</b> mean");
+    }
+    ended(command(&course.0, &["merge", "out", "--out=merged"]), 0);
+    course.expect_in("merged/students.csv", "\nBo,20,35,");
+
+    run("--scale --replace-grade=Bo", 0);
+    assert_eq!(course.scores_in("out/canvas.csv"), "Al,11,,63 Bo,12,,0");
+    assert!(!course.read("out/bo_12/feedback/report.txt").contains("platform"));
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
+    let course = Course::new("platform-absent", TERM, 0);
+    course.hand_in("al_11_901_lab", PASS);
+    course.write("times.csv", "submission,time\nal_11,2026-11-25T12:00Z");
+    let roster = |bo: &str| {
+        let header = "Student,ID,SIS Login ID,Lab (5),due\nPoints Possible,,,35,";
+        let rows = format!("Al,11,al,,\n\"Li, Bo\",12,bo,{bo}\n\"Student, Test\",99,0a1b,,");
+        course.write("roster.csv", &format!("{header}\n{rows}"));
+    };
+    let has_zero = |options: &[&str], code| {
+        course.run_term(options, code);
+        course.scores_in("term/lab-canvas.csv").ends_with(",12,,0")
+    };
+    roster(",");
+    course.run(RUN, 0);
+    assert!(has_zero(&[], 0));
+    assert_eq!(course.read("term/term.csv").lines().count(), 3, "the test student is left out");
+
+    course.write("exceptions.toml", "students.'Bo Li'.extra_days.lab = 36500");
+    assert!(!has_zero(&["--exceptions=exceptions.toml"], 0));
+    roster("18,");
+    assert!(!has_zero(&[], 1));
+    roster(",2199-01-01T00:00Z");
+    assert!(!has_zero(&[], 0));
+
+    roster(",");
+    course.hand_in("mystery", PASS);
+    course.run(RUN, 1);
+    assert!(!has_zero(&[], 1));
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_group_set_takes_the_maximum_and_the_grades_from_the_gradebook() {
+    let course = Course::new("platform-groups", TERM, 0);
+    course.hand_in("team1_11_901_lab", PASS);
+    course.write("times.csv", "submission,time\nteam1_11,2026-11-25T12:00Z");
+    course.export_from_canvas(100, ["", "0"]);
+    let printed = course.run(RUN, 1);
+    assert!(
+        printed.contains("Canvas's group set") && !printed.contains("matches.csv"),
+        "{printed}"
+    );
+
+    course.write(
+        "groups.csv",
+        "name,canvas_user_id,login_id,group_name\nAl,11,al,Team 1\nBo,12,bo,Team 1",
+    );
+    course.run(&RUN.replace("roster.csv", "groups.csv"), 0);
+    expect(&course.run_term(&["--scale"], 1), "--scale needs the assignment's maximum");
+    expect(&course.run_term(&["--roster=roster.csv"], 1), "has 100 points, not 35");
+    course.run_term(&["--roster=roster.csv", "--scale"], 1);
+    course.run_term(&["--roster=roster.csv", "--scale", "--replace-zeros"], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,100 Bo,12,,100");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_typed_time_does_not_pass_to_the_next_upload() {
+    let course = course("platform-replaced", TERM);
+    course.hand_in("cy", FAIL);
+    course.write("roster.csv", &(course.read("roster.csv") + "\nCy,13,cy,"));
+    let times =
+        |day| format!("submission,time\nal_11,2026-11-{day}T12:00Z\ncy,2026-11-{day}T12:00Z");
+    course.write("times.csv", &times(26));
+    course.run(RUN, 0);
+
+    let [first, second] =
+        [901, 977].map(|id| course.0.join(format!("class/al_LATE_11_{id}_lab.tar.gz")));
+    fs::rename(first, second).unwrap();
+    course.hand_in("cy", PASS);
+    for _ in 0..2 {
+        expect(&course.run(RUN, 1), "Al: its time in --times is that of the upload it replaced");
+        expect(&course.run_term(&[], 1), "time unknown (2): Al in lab; Cy in lab");
+    }
+    course.write("times.csv", &times(30));
+    course.run(RUN, 0);
+    course.run_term(&[], 0);
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,17.5 Bo,12,,0 Cy,13,,17.5");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_moodle_export_answers_the_newest_worksheet() {
+    let course = Course::new("platform-moodle", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
+    course.hand_in("Al Wu_7_assignsubmission_file", PASS);
+    let header = "Identifier,Full name,Grade,Maximum Grade,Last modified (grade)";
+    course.write("roster.csv", &format!("{header}\nParticipant 7,Al Wu,,35.00,-"));
+    course.run("--out=out --assignment=lab --roster=roster.csv", 0);
+
+    course.write("new.csv", &format!("{header}\nParticipant 7,Al Wu,12.00,70.00,Monday"));
+    let options = ["--roster=new.csv", "--scale", "--replace-grade=lab=Al Wu"];
+    expect(&course.run_term(&options[..2], 1), "--replace-grade 'lab=Al Wu'");
+    course.run_term(&options, 0);
+    course.expect_in("term/lab-moodle.csv", "Participant 7,Al Wu,Monday,70");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn an_unclosed_brace_gets_the_score_of_code_that_does_not_compile() {
+    let course = Course::new("platform-brace", "seeds = 1", 0);
+    course.hand_in("al", r#"{ "pass""#);
+    course.run("--out=out --tests=3A", 0);
+    course.expect_in("out/students.csv", "\nal,0,5,al,0,0,does not compile");
+}
