@@ -21,11 +21,10 @@ pub(super) struct Spelling {
 
 impl Spelling {
     pub(super) fn new(earlier: &Gradebook, named: Option<&'static Encoding>) -> Spelling {
-        let mut names = Vec::from_iter(earlier.rows.iter().map(|row| &*row.submission));
-        names.extend(earlier.guesses.rows.iter().map(|[file, ..]| &**file));
-        names.extend(earlier.unused.subjects().into_iter().map(|(_, subject)| subject));
+        let folders = earlier.rows.iter().map(|row| &row.submission);
+        let names = folders.chain(earlier.guesses.rows.iter().map(|[file, ..]| file));
         // The grader adds to a name after these characters, as in `ada@final~2`.
-        let parts = names.into_iter().flat_map(|name| name.split(['@', '~', ',', '(']));
+        let parts = names.flat_map(|name| name.split(['@', '~']));
         let mut recorded: Vec<_> = parts.filter(|part| !part.is_ascii()).map(key).collect();
         recorded.retain(|part| !part.is_empty());
         recorded.sort_by_key(|part| Reverse(part.len()));
