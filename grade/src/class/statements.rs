@@ -138,23 +138,6 @@ impl<'a> Statements<'a> {
         self.columns.iter().filter_map(fact).collect()
     }
 
-    /// Returns a fact for each non-blank profile field in a row.
-    ///
-    /// Some releases reported these fields as unused cells. A grading run that reuses an output folder from such a
-    /// release must report them in the same way.
-    pub(super) fn profile(&self, row: &Row) -> Vec<Fact> {
-        let columns = self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Profile));
-        let filled = columns.filter(|(n, _)| !is_blank(&row.cells[*n]));
-        filled.map(|(n, _)| self.fact(Kind::Cell, row, *n)).collect()
-    }
-
-    /// Returns the `Fact::subject` of each column that shows this assignment's grade in a form other than points.
-    pub(super) fn symbols(&self) -> impl Iterator<Item = String> {
-        let columns =
-            self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Symbol { .. }));
-        columns.map(|(n, _)| subject(self.table, *n))
-    }
-
     fn fact(&self, kind: Kind, row: &Row, column: usize) -> Fact {
         Fact::new(kind, &subject(self.table, column), &excerpt(&row.cells[column]))
     }

@@ -93,31 +93,6 @@ impl Unused {
         self.add(student, facts.into_iter().filter(|fact| !is_meant(fact)));
     }
 
-    /// Adds each fact from `optional` if an earlier grading run also reported it. That is, `earlier` must contain a
-    /// fact with the same kind and subject. The student need not be the same.
-    pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {
-        let known = earlier.subjects();
-        for (student, facts) in &optional.0 {
-            let kept = facts.iter().filter(|fact| known.contains(&(fact.kind, &fact.subject)));
-            self.add(student, kept.cloned());
-        }
-    }
-
-    pub(super) fn subjects(&self) -> BTreeSet<(Kind, &str)> {
-        self.0.values().flatten().map(|fact| (fact.kind, &*fact.subject)).collect()
-    }
-
-    /// Removes all facts with this kind and subject, and returns the detail of each student's.
-    pub(super) fn remove(&mut self, kind: Kind, subject: &str) -> BTreeMap<String, String> {
-        let mut details = BTreeMap::new();
-        self.0.retain(|student, facts| {
-            let removed = facts.extract_if(.., |fact| fact.kind == kind && fact.subject == subject);
-            details.extend(removed.map(|fact| (student.clone(), fact.detail)));
-            !facts.is_empty()
-        });
-        details
-    }
-
     /// Returns the facts about a student, sorted by kind.
     pub(crate) fn of<'a>(&'a self, student: &str) -> impl Iterator<Item = &'a Fact> + use<'a> {
         self.0.get(student).into_iter().flatten()

@@ -134,23 +134,13 @@ fn profile_fields_are_ignored_only_for_moodle() {
 }
 
 #[test]
-fn a_note_that_changes_no_score_does_not_outdate_an_earlier_run() {
-    let continued = |roster: &str, fact: Option<Fact>| {
-        let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
-        let mut class = class(&["al.zip"], roster, "", options).unwrap();
-        let mut earlier = Gradebook::default();
-        earlier.unused.add("al", fact);
-        class.continue_from(&earlier);
-        kinds(&class)
-    };
-    let campus = Fact::new(Kind::Cell, "the column `Campus`", "North");
-    assert_eq!(continued(GRADEBOOK, Some(campus)), "A L Cell; C Y Cell");
-    assert_eq!(continued(GRADEBOOK, None), "");
-
+fn a_grade_in_another_form_than_points_is_noted() {
     let symbols = "Username,Lab 3 Scheme Symbol,End-of-Line Indicator\nal,94 %,#\nbo,Incomplete,#";
-    let grade = Fact::new(Kind::Grade, "the column `Lab 3 Scheme Symbol`", "90 %");
-    assert_eq!(continued(symbols, Some(grade)), "al Grade; bo UnknownGrade");
-    assert_eq!(continued(symbols, None), "bo UnknownGrade");
+    let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
+    assert_eq!(
+        kinds(&class(&["al.zip"], symbols, "", options).unwrap()),
+        "al Grade; bo UnknownGrade"
+    );
 }
 
 #[test]

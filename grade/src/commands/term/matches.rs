@@ -40,7 +40,6 @@ pub(super) fn apply(
         }
         return Ok(());
     };
-    class.continue_from(book);
     class.set_clock(book.deadlines.clock.clone(), book.deadlines.trusts_policy);
     let mut new = class.gradebook(&book.tests, &settings.grading.policy);
     for (row, entry) in new.rows.iter_mut().zip(&class.entries) {
