@@ -92,7 +92,7 @@ fn row(rest: &mut &str, separator: char, number: usize) -> Result<Row> {
 
 /// Removes the escaping that stops a spreadsheet from treating a cell as a formula or a number: `'=1` and `="007"`.
 fn unescaped(cell: &str) -> &str {
-    let quoted = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
+    let quoted = cell.strip_circumfix("=\"", '"');
     let marked = cell.strip_prefix('\'').filter(|rest| harmless(rest) == cell);
     quoted.or(marked).unwrap_or(cell)
 }

@@ -66,7 +66,9 @@ pub(super) fn legacy_encodings() -> impl Iterator<Item = &'static Encoding> {
 
 pub(super) fn decode(bytes: &[u8], named: Option<&'static Encoding>) -> Option<String> {
     // A platform's UTF-8 export may come with a table that staff have saved in the named encoding.
-    let encoding = named.filter(|_| text::as_utf8(bytes).is_none()).unwrap_or(UTF_8);
+    // UTF-16 without a byte order mark can pass for UTF-8, but then has zeros.
+    let encoding =
+        named.filter(|_| str::from_utf8(bytes).is_err() || bytes.contains(&0)).unwrap_or(UTF_8);
     let (text, _, is_malformed) = encoding.decode(bytes);
     (!is_malformed && !text.contains('\0')).then(|| text::tidied(&text))
 }

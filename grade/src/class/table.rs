@@ -305,9 +305,7 @@ impl Table {
         // Brightspace prefixes usernames and student numbers with `#`.
         let mark = if matches!(column, Column::Login | Column::Number) { "#" } else { "" };
         let cells = positions.map(|(_, n)| &*row.cells[*n]);
-        cells
-            .map(move |cell| cell.strip_prefix(mark).unwrap_or(cell))
-            .filter(|cell| !["", "-"].contains(cell))
+        cells.map(move |cell| cell.trim_prefix(mark)).filter(|cell| !["", "-"].contains(cell))
     }
 
     pub(super) fn value<'a>(&self, row: &'a Row, column: Column) -> Option<&'a str> {

@@ -35,7 +35,7 @@ pub(super) struct Reading {
 /// last is the start of the student's own file name. No further parses are needed, because Canvas never leaves a number
 /// between underscores inside a group name.
 pub(super) fn readings(name: &str) -> Vec<Reading> {
-    let parts: Vec<&str> = name.strip_prefix("LATE_").unwrap_or(name).split('_').collect();
+    let parts: Vec<&str> = name.trim_prefix("LATE_").split('_').collect();
     let ends_name = |n: &usize| match parts[*n..] {
         [late, id, ..] if late.eq_ignore_ascii_case("late") => is_number(id),
         _ => is_number(parts[*n]) || parts[0] == ANONYMOUS,
