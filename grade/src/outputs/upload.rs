@@ -15,6 +15,7 @@ use crate::class::unused::Kind;
 use crate::files::ledger::Ledger;
 use crate::files::text::{counted, key};
 use crate::files::{Files, archive, read_json, workspace};
+use crate::maps::grouped;
 use crate::policy::Terms;
 
 const MISNAMED: &str = "the reply would not open under the name of the submitted file";
@@ -76,23 +77,26 @@ fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
     let Gradebook { recipients, groups, viewers, .. } = overview.book;
     let is_canvas = recipients.values().any(|recipient| recipient.upload() == CANVAS);
     let known: BTreeSet<&str> = recipients.values().map(Recipient::user).collect();
+    let uploads = viewers.iter().flat_map(|upload| upload.1.iter().map(move |it| (&**it, upload)));
+    let (uploads, mut positions) = (grouped(uploads), BTreeMap::new());
     let mut all: Vec<(BTreeSet<String>, Vec<_>)> = Vec::new();
     for StudentScore { student, row, .. } in &overview.standings {
         let group = groups.get(*student).filter(|_| is_canvas);
         let mut ties = BTreeSet::from_iter(group.map(|name| format!("group {}", key(name))));
         let mut members = vec![*row];
         for own in overview.rows[student].iter().filter_map(|row| recipients.get(&row.submission)) {
-            let shared =
-                viewers.iter().filter(|(_, users)| users.iter().any(|it| it == own.user()));
+            let shared = uploads.get(own.user()).into_iter().flatten();
             ties.extend(shared.clone().map(|it| it.0.clone()).chain([own.submission().into()]));
             let unknown = shared.flat_map(|it| it.1).find(|user| !known.contains(user.as_str()));
             members.extend(unknown.map(|_| None));
         }
-        let tied: Vec<_> = all.extract_if(.., |(other, _)| !other.is_disjoint(&ties)).collect();
-        for (more, others) in tied {
+        let tied: BTreeSet<usize> =
+            ties.iter().filter_map(|it| positions.get(it)).copied().collect();
+        for (more, others) in tied.into_iter().map(|n| std::mem::take(&mut all[n])) {
             ties.extend(more);
             members.splice(..0, others);
         }
+        positions.extend(ties.iter().map(|tie| (tie.clone(), all.len())));
         all.push((ties, members));
     }
     all.into_iter().map(|(_, members)| members).collect()
