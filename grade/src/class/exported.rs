@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::claims::Claims;
 use super::columns::Column;
 use super::conflict::Conflict;
+use super::gradebook::Gradebook;
 use super::options::Tables;
 use super::sheet::Sheet;
 use super::spreadsheet::number;
@@ -126,8 +127,7 @@ impl Sheet {
         &mut self,
         tables: &Tables,
         newer: &[PathBuf],
-        submitters: &BTreeSet<&str>,
-        unused: &mut Unused,
+        book: &mut Gradebook,
     ) -> Result<()> {
         // If the grades cannot be read, the staff's choices must still hold.
         let chosen =
@@ -139,24 +139,28 @@ impl Sheet {
         );
         let files = if newer.is_empty() { tables.roster.as_slice() } else { newer };
         let mut has_column = self.maximum.is_none() || files.is_empty();
+        let submitters = book.rows.iter().map(|row| &*row.student).collect();
         for file in files {
             ensure!(file.is_file(), "{} is missing", file.display());
-            has_column |= self.read(&roster::read(file, tables)?, tables, submitters, unused);
+            let table = roster::read(file, tables)?;
+            has_column |= self.read(&table, tables, &submitters, &mut book.unused);
         }
         ensure!(has_column, "the roster has lost their column");
         self.has_stale_roster = !newer.is_empty();
-        self.compare(unused);
+        self.compare(&book.unused, book.max_score());
         Ok(())
     }
 
-    /// Prepares for [`Sheet::conflict`], and forgets the choices about grades that have since changed.
-    pub(crate) fn compare(&mut self, unused: &Unused) {
+    /// Prepares for [`Sheet::conflict`], and forgets the choices about grades that have since changed. `most` is the
+    /// tests' total, of which a percentage is taken if the platform's maximum is unknown.
+    pub(crate) fn compare(&mut self, unused: &Unused, most: f64) {
         let shown = |student: &String| {
             let cell =
                 self.grades.get(student).or(unused.grade(student)).filter(|it| is_grade(it))?;
             // After a resubmission, Blackboard shows the grade as `Needs Grading(30.00)`.
-            let points = cell.rsplit('(').next().unwrap_or(cell).trim_end_matches(')');
-            let points = points.replace(',', ".").parse().ok();
+            let points = cell.rsplit('(').next()?.trim_end_matches([')', '%']).trim();
+            let unit = if cell.ends_with('%') { self.maximum.unwrap_or(most) / 100.0 } else { 1.0 };
+            let points = points.replace(',', ".").parse().ok().map(|it: f64| it * unit);
             Some((student.clone(), if points.is_some() { number(points) } else { cell.clone() }))
         };
         self.shown = self.rows.keys().filter_map(shown).collect();

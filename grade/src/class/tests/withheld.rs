@@ -114,6 +114,10 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
         ("al.zip", "Username,Lab Points Grade <Numeric>,End-of-Line Indicator\nal,GRADE,#"),
         (moodle, "Identifier,Full name,Grade\nParticipant 7,Al Wu,GRADE"),
         (moodle, "First name,Last name,Email address,Assignment: Lab (Real)\nAl,Wu,a@b.c,GRADE"),
+        (
+            moodle,
+            "First name,Last name,Email address,Assignment: Lab (Percentage)\nAl,Wu,a@b.c,GRADE %",
+        ),
     ] {
         let total = Total { points: 100.0, bonus: 0.0 };
         let folder = tempfile::tempdir().unwrap();
@@ -121,11 +125,11 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
         // Exports `score` while the platform shows `grade`, and returns whether the student is in the file.
         let is_exported = |grade: &str, score: f64| {
             let options = Tables { assignment: Some("Lab".to_owned()), ..Tables::default() };
-            let table = roster.replace("GRADE", grade).replace("()", "");
+            let table = roster.replace("GRADE", grade).replace("()", "").replace(", %", ",-");
             let class = class(&[file], table, "", options).unwrap();
             let mut sheet = class.sheet.unwrap();
             sheet.recall(&path).unwrap();
-            sheet.compare(&class.known.unused);
+            sheet.compare(&class.known.unused, 100.0);
             let al = &*class.entries[0].student;
             let is_final = sheet.conflict(total, al, score, false).is_none();
             let export = sheet.export(total, is_final.then_some((al, score)).into_iter());
@@ -153,7 +157,7 @@ fn a_grade_is_kept_in_the_default_column_and_for_a_student_without_a_number() {
         let first = sheet.export(total, scores(30.0, 10.0).into_iter());
         ledger::save(&path, sheet.text(total, &first).unwrap()).unwrap();
         sheet.recall(&path).unwrap();
-        sheet.compare(&class.known.unused);
+        sheet.compare(&class.known.unused, 100.0);
         let differs = |it: &(&str, f64)| sheet.conflict(total, it.0, it.1, false).is_some();
         scores(35.0, 10.0)
             .into_iter()

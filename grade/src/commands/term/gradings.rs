@@ -102,10 +102,7 @@ pub(super) fn assign(
             // A grading run that was not made for an assignment may have exported its own scores.
             sheet.recall(&folder.join(&sheet.file))?;
             out.map_or(Ok(()), |out| sheet.recall(&out.join(export_name(assignment, sheet))))?;
-            let Gradebook { rows, unused, .. } = &mut graded.book;
-            let submitters = rows.iter().map(|row| &*row.student).collect();
-            graded.roster_error =
-                sheet.refresh(&tables, &options.roster, &submitters, unused).err();
+            graded.roster_error = sheet.refresh(&tables, &options.roster, &mut graded.book).err();
         }
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
