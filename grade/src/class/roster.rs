@@ -10,7 +10,7 @@ use super::columns::Column;
 use super::entry::Entry;
 use super::options::Tables;
 use super::people::{self, Person};
-use super::platforms::{self, Platform};
+use super::platforms::{self, Platform, canvas};
 use super::sheet::Students;
 use super::spreadsheet;
 use super::table::{self, Row, Table};
@@ -75,7 +75,7 @@ impl Roster {
             ["studenttest", "teststudent"].contains(&&*text::key(&person.given))
                 && self.table.value(row, Column::Number).is_none()
         };
-        self.rows().find(is_dummy).map(|(person, _)| &person.name)
+        self.rows().find(is_dummy).filter(|_| canvas::is_export(&self.table)).map(|it| &it.0.name)
     }
 
     /// Returns the group of each student who has one.
