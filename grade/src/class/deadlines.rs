@@ -4,7 +4,7 @@
 //! contradicts the course deadline in any other way, the student's score is withheld until staff decide.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -131,12 +131,6 @@ impl Lateness {
 impl Deadlines {
     pub(crate) fn claim(&self, submission: &str) -> Claim {
         self.claims.get(submission).copied().unwrap_or_default()
-    }
-
-    /// Returns how many days late a submission would be now, from a student who may have their `own` deadline.
-    pub(crate) fn days_by_now(&self, due: Time, own: Option<Time>, extra_days: u64) -> u64 {
-        let days = |due| self.clock.days(due, Time(SystemTime::now()));
-        days(due).saturating_sub(extra_days).min(days(own.unwrap_or(due).max(due)))
     }
 
     /// Returns the lateness of a submission made at `time`, given the course deadline `due`.

@@ -86,9 +86,7 @@ fn account(course: &Course, scorers: &mut [Option<Scorer>], student: &Student) -
                 max_total += weighted(most);
             }
             _ => {
-                let has_grade = scorer
-                    .as_ref()
-                    .is_some_and(|it| it.has_grade(student) && !it.is_excused(student));
+                let has_grade = scorer.as_ref().is_some_and(|it| it.has_grade(student));
                 entry.notes.extend(has_grade.then_some(Note::NotExcusedThere));
                 entry.slip_days = None;
             }

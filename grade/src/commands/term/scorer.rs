@@ -59,6 +59,7 @@ impl<'a> Scorer<'a> {
         let clock = assignment.clock().continuing(&grading.book.deadlines.clock);
         let book = Gradebook {
             counts,
+            sheet: grading.sheet.clone(),
             deadlines: Deadlines { clock, ..grading.book.deadlines.clone() },
             ..grading.book.clone()
         };
@@ -208,7 +209,7 @@ impl<'a> Scorer<'a> {
     }
 
     /// Returns the outcome for a student without a submission.
-    fn missing(&self, student: &Student, available: u64) -> Outcome {
+    fn missing(&mut self, student: &Student, available: u64) -> Outcome {
         let is_member = student.members.contains_key(&self.n)
             || self.grading.staff.iter().any(|staff| student.is(staff));
         // This student may have submitted under another name. Two names may belong to one person if no grading run
@@ -223,16 +224,12 @@ impl<'a> Scorer<'a> {
         if !is_member && !self.grading.book.roster.is_empty() {
             return Outcome::spending_nothing(Entry::noted(Note::Absent));
         }
-        let has_missed = |member: &&String| {
-            let own = self.grading.sheet.as_ref().and_then(|sheet| sheet.absent.get(*member));
-            self.late(available).zip(own).is_some_and(|(late, own)| {
-                let days =
-                    self.book.deadlines.days_by_now(late.due, *own, self.extra_days(student));
-                late.share(days) <= 0.0
-                    || self.assignment.rules.max_days_late.is_some_and(|most| days > most)
-            })
-        };
-        let member = student.members.get(&self.n).filter(has_missed).cloned();
+        let (member, extra_days) =
+            (student.members.get(&self.n).cloned(), self.extra_days(student));
+        self.book.late = self.late(available);
+        self.book.roster.extend(member.clone().map(|name| (name, extra_days)));
+        let member =
+            member.filter(|it| self.book.has_missed(it, self.assignment.rules.max_days_late));
         Outcome::spending_nothing(Entry {
             member,
             score: Some(0.0),
@@ -268,10 +265,8 @@ impl<'a> Scorer<'a> {
         }
         for note in &entry.notes {
             let Note::Shared(shared) = *note else { continue };
-            let rows = self.grading.members[member].rows.iter();
-            entry
-                .remedies
-                .extend(rows.filter_map(|row| Some((*note, remedy(&self.book, shared, row)?))));
+            let settle = |row| Some((*note, remedy(&self.book, shared, row)?));
+            entry.remedies.extend(self.grading.members[member].rows.iter().filter_map(settle));
         }
         self.compare(member, entry);
     }
@@ -293,9 +288,10 @@ impl<'a> Scorer<'a> {
         entry.conflict = Some((member.to_owned(), conflict));
     }
 
-    /// Returns `true` if the platform has a grade for the student.
+    /// Returns `true` if the platform has a grade for the student, and does not excuse them.
     pub(super) fn has_grade(&self, student: &Student) -> bool {
         let both = self.grading.sheet.as_ref().zip(student.members.get(&self.n));
         both.is_some_and(|(sheet, member)| sheet.shown.contains_key(member))
+            && !self.is_excused(student)
     }
 }
