@@ -89,7 +89,7 @@ const MINOR: [(Note, &str); 14] = [
     (Note::Deferred, "`grade term` applies the late penalties."),
     (
         Note::Nothing,
-        "They get 0 points unless their score is withheld. The 0 is exported once late work would earn nothing.",
+        "They get 0 points unless their score is withheld. The 0 is exported once late work would earn nothing, if the roster has the assignment's column.",
     ),
     (Note::Inferred, "To correct a match, give the file a row in matches.csv."),
     (Note::Ignored, "Only the sources of the labs are graded."),

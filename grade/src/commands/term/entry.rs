@@ -140,7 +140,9 @@ impl Note {
                 | OfRun::OtherZero
                 | OfRun::OtherGrade
                 | OfRun::Unused(Kind::UnknownGrade) => advice(note)?,
-                OfRun::Nothing => "the 0 is exported once late work would earn nothing",
+                OfRun::Nothing => {
+                    "the 0 is exported once late work would earn nothing, or with `score` in --exceptions"
+                }
                 OfRun::TimeUnknown => "rerun `grade run` with --times, or remove `due`",
                 OfRun::Disputed => {
                     "check `due`, set `extra_days` in --exceptions, or pass --trust-policy"

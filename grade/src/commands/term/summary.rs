@@ -68,9 +68,11 @@ impl Term {
         let mut lists: BTreeMap<Note, [Vec<String>; 2]> = BTreeMap::new();
         for (n, assignment) in self.course.assignments.iter().enumerate() {
             for account in &self.accounts {
-                let Entry { notes, remedies, .. } = &account.entries[n];
+                let Entry { notes, remedies, score, conflict, .. } = &account.entries[n];
                 let who = format!("{} in {}", account.student, assignment.name);
-                for note in notes {
+                // A student who awaits a choice of grades is listed only for that.
+                let open = conflict.as_ref().filter(|_| score.is_none()).map(|it| it.1.note());
+                for note in notes.iter().filter(|note| open.is_none_or(|it| **note == it.into())) {
                     lists.entry(*note).or_default()[0].push(who.clone());
                 }
                 for (note, remedy) in remedies {
