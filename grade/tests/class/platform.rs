@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use grade::files::archive;
+
 use super::withheld::{FAIL, PASS, expect};
 use super::{Course, ended};
 use crate::common::command;
@@ -121,6 +123,7 @@ fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
     assert!(!has_zero(&["--exceptions=exceptions.toml"], 0));
     roster("18,");
     assert!(!has_zero(&[], 1));
+    assert!(!course.run_term(&[], 1).contains("nothing handed in"), "Bo is listed once");
     roster(",2199-01-01T00:00Z");
     assert!(!has_zero(&[], 0));
 
@@ -182,6 +185,42 @@ fn a_typed_time_does_not_pass_to_the_next_upload() {
 
 #[test]
 #[ignore = "make e2e"]
+fn a_students_time_does_not_pass_to_an_upload_with_another_name() {
+    let course = Course::new("platform-renamed", TERM, 0);
+    course.hand_in("al_v1", FAIL);
+    course.hand_in("test-student", PASS);
+    course.write("roster.csv", "student\nAl\nTest Student");
+    course.write("times.csv", "student,time\nAl,2026-11-25T12:00Z\nTest Student,2026-11-25T12:00Z");
+    course.run(RUN, 0);
+    // Only Canvas adds a test student of its own.
+    course.expect_in("out/students.csv", "\nTest Student,35,");
+
+    fs::remove_file(course.0.join("class/al_v1.tar.gz")).unwrap();
+    course.hand_in("al_v2", PASS);
+    expect(&course.run(RUN, 0), "time unknown (1): Al");
+    expect(&course.run_term(&[], 1), "Al in lab: its time in --times is that of the upload it");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_percentage_on_the_platform_is_compared_and_kept_as_points() {
+    let course = Course::new("platform-percent", "seeds = 1", 0);
+    course.hand_in("Al Wu_7_assignsubmission_file", PASS);
+    let run = |cell: &str, code| {
+        let header = "First name,Last name,Email address,Assignment: Lab (Percentage)";
+        course.write("roster.csv", &format!("{header}\nAl,Wu,a@b.c,{cell}"));
+        course.run("--out=out --assignment=Lab --roster=roster.csv", code)
+    };
+    run("100.00 %", 0);
+    expect(&run("80.00 %", 1), "28 on the platform, 35 here");
+    let mut keep = course.command("--out=out --assignment=Lab --roster=roster.csv");
+    keep.arg("--keep-grade=Al Wu");
+    ended(keep, 0);
+    course.expect_in("out/students.csv", "\nAl Wu,28,35,");
+}
+
+#[test]
+#[ignore = "make e2e"]
 fn a_moodle_export_answers_the_newest_worksheet() {
     let course = Course::new("platform-moodle", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
     course.hand_in("Al Wu_7_assignsubmission_file", PASS);
@@ -203,4 +242,10 @@ fn an_unclosed_brace_gets_the_score_of_code_that_does_not_compile() {
     course.hand_in("al", r#"{ "pass""#);
     course.run("--out=out --tests=3A", 0);
     course.expect_in("out/students.csv", "\nal,0,5,al,0,0,does not compile");
+
+    // The compiler skips the first line, so this file has tokens. The scan could not check them.
+    let nested = format!("#!\"\nconst N: bool = {}1{};", "(".repeat(200), ")".repeat(200));
+    let files = [("raft/src/lib.rs".to_owned(), nested.into_bytes())].into();
+    fs::write(course.0.join("class/al.tar.gz"), archive::pack(&files).unwrap()).unwrap();
+    expect(&course.run("--out=out --tests=3A", 1), "an unreviewed rejection");
 }
