@@ -114,7 +114,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if let Some(out) = &out {
         // Inside the workspace, the output would become part of the handout and of every grading run's sources.
         ensure!(
-            !out.starts_with(&root.path()) || out.starts_with(root.join("target")),
+            !out.starts_with(root.path()) || out.starts_with(root.join("target")),
             "{} is inside the workspace: use a folder outside the workspace, or under its target/",
             out.display()
         );

@@ -173,7 +173,7 @@ fn a_policy_is_read_as_people_write_it() {
 #[test]
 fn mits_tests_exist() {
     let lab = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/lab");
-    let labs = Labs::read(&Root::new(&lab.join("../.."))).unwrap();
+    let labs = Labs::read(&Root::new(lab.join("../.."))).unwrap();
     for test in labs.chosen().iter().flat_map(|lab| &lab.mit) {
         let (module, name) = test.split_once("::").unwrap();
         let source = std::fs::read_to_string(lab.join(format!("{module}.rs"))).unwrap();

@@ -155,7 +155,8 @@ mod tests {
             ("lab/book/en/c.md", ""),
         ]);
         let moved = |path, page: &str| {
-            let place = |path: &str| path.trim_prefix("x/").replace("lab/book/en", "book/en/src/lab");
+            let place =
+                |path: &str| path.trim_prefix("x/").replace("lab/book/en", "book/en/src/lab");
             String::from_utf8(relocated(path, page.into(), &workspace, place)).unwrap()
         };
         for (path, link, expected) in [

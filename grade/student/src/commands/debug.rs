@@ -53,7 +53,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let Some(debugger) = debugger else { return Ok(ExitCode::SUCCESS) };
 
     let mut command = Command::new(&debugger);
-    command.current_dir(&root.path()).args((!options.ex.is_empty()).then_some("--batch"));
+    command.current_dir(root.path()).args((!options.ex.is_empty()).then_some("--batch"));
     let commands = std::iter::once("run").chain(options.ex.iter().map(String::as_str));
     if debugger.ends_with("gdb") {
         command.args(["--quiet", "-x"]).arg(folder.join(scripts::GDB));

@@ -152,7 +152,7 @@ impl Workspace {
         let members = cargo::members(&self.root).ok()?;
         let folders = members
             .iter()
-            .filter_map(|member| member.strip_prefix(&self.root.path()).ok()?.to_str());
+            .filter_map(|member| member.strip_prefix(self.root.path()).ok()?.to_str());
         folders
             .flat_map(|folder| sources::of_package(&self.root, folder))
             .find(|listing| listing.tests.iter().any(|test| arguments.matches(filter, test)))
