@@ -5,6 +5,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
+use labrecord::Root;
 
 use super::adapter::Upload;
 use super::deadlines::{Claim, Mark};
@@ -204,7 +205,8 @@ pub(super) fn check_unique(entries: &[Entry]) -> Result<()> {
 /// Returns the submissions at `path`. If `path` is a folder that holds several archives or workspaces, returns its
 /// children. Otherwise returns just `path`.
 fn submissions_at(path: &Path, labs: &Labs) -> Result<Vec<PathBuf>> {
-    let is_workspace = labs.first_crates().iter().any(|name| path.join(name).join("src").exists());
+    let root = Root::new(path);
+    let is_workspace = labs.first_crates().iter().any(|name| root.join(name).join("src").exists());
     let found = if path.is_dir() && !is_workspace { children(path)? } else { Vec::new() };
     let has_several =
         found.len() > 1 && found.iter().filter(|child| is_work(child, labs)).count() > 1;
