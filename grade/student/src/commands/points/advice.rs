@@ -121,10 +121,10 @@ fn page(lab: &Lab, part: &str, root: &Root) -> Option<String> {
 /// folder was created by `grade learn`, because students in a course do not have the reference solution.
 pub(super) fn references(standings: &[Standing], root: &Root) -> Option<String> {
     let source = workspace::source_of(root.path())?;
-    Some(standings.iter().filter_map(|standing| reference(standing, source.path())).collect())
+    Some(standings.iter().filter_map(|standing| reference(standing, &source)).collect())
 }
 
-fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String> {
+fn reference(Standing { lab, tests }: &Standing, source: &Root) -> Option<String> {
     let tests = required(tests.as_ref().ok()?);
     let (passed, open): (Vec<&String>, Vec<&String>) =
         lab.parts.iter().partition(|part| is_finished(part, &tests));
