@@ -25,7 +25,10 @@ pub fn as_handed_out(root: &Root) -> Result<Files> {
                 .visit_document_mut(&mut manifest);
             contents = manifest.to_string().into_bytes();
         }
-        moved.insert(place(path), contents);
+        // Cargo builds the file in `labs`, so a copy that was left at the top must not replace it.
+        if place(path) != *path || !moved.contains_key(path) {
+            moved.insert(place(path), contents);
+        }
     }
     Ok(moved)
 }
@@ -84,6 +87,22 @@ mod tests {
         assert_eq!(as_handed_out(&root).unwrap(), expected);
         assert_eq!(Labs::read(&root).unwrap().all()[0].folder, "kv");
         assert!(root.join("kv/src/lib.rs").is_file() && root.join("own/Cargo.toml").is_file());
+    }
+
+    #[test]
+    fn a_copy_at_the_top_does_not_replace_a_labs_file() {
+        let scratch = Scratch::new(&std::env::temp_dir()).unwrap();
+        let mut repository = files([("staff/handout/Makefile", "")]);
+        // One name sorts before `labs`, and the other after it.
+        for name in ["kv", "mr"] {
+            repository.insert(format!("labs/{name}/Cargo.toml"), Vec::new());
+            repository.insert(format!("labs/{name}/a.rs"), b"new".to_vec());
+            repository.insert(format!("{name}/a.rs"), b"old".to_vec());
+        }
+        workspace::write(&repository, &scratch.0).unwrap();
+
+        let read = as_handed_out(&Root::new(&scratch.0)).unwrap();
+        assert!(read["kv/a.rs"] == b"new" && read["mr/a.rs"] == b"new");
     }
 
     #[test]
