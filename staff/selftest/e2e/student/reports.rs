@@ -224,7 +224,7 @@ fn reports_start_from_what_was_lost() {
         labs.fails(&format!("LAB_SHRINK=no LAB_WHEN=no cargo test {test}"))
     };
     let (worker, read) =
-        ("mr/src/worker.rs", "let region = labfs::read(region_name(map, number))?;");
+        ("labs/mr/src/worker.rs", "let region = labfs::read(region_name(map, number))?;");
     let removes = "let Ok(region) = labfs::read(region_name(map, number)) else { continue };
         let _ = labfs::remove_file(region_name(map, number));";
     report(worker, read, removes, "-p mr-lab a_slow_worker").has("had removed it at");
@@ -232,7 +232,7 @@ fn reports_start_from_what_was_lost() {
         .has("which no map produces for this key");
     let delete = "self.call(old, from, &DeleteArgs { shard, num }, new)";
     report(
-        "shardkv/src/controller.rs",
+        "labs/shardkv/src/controller.rs",
         delete,
         "Ok(())",
         "-p shardkv-lab 5A::paused_at_every_call",
