@@ -15,7 +15,7 @@ fn readme(language: &str) -> String {
 fn project() -> MutexGuard<'static, Folder> {
     static FOLDER: LazyLock<Mutex<Folder>> = LazyLock::new(|| {
         let (project, workspace) = (Folder::scratch("engineer"), Folder::workspace());
-        let source = format!("path = '{}/raftlab'", workspace.0.display());
+        let source = format!("path = '{}/harness/raftlab'", workspace.0.display());
         let manifest = readme("toml").replace(r#"git = "https://example.org/raftlab""#, &source);
         project.write(
             "Cargo.toml",
