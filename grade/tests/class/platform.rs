@@ -135,6 +135,18 @@ fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
 
 #[test]
 #[ignore = "make e2e"]
+fn a_regrade_of_one_student_exports_no_zero_for_the_others() {
+    let late = "seeds = 1\n[late]\ndue = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
+    let course = course("platform-appeal", late);
+    course.run(RUN, 0);
+    let mut regrade = command(&course.0, &["run", "--root=toy", "--build=build", "--regrade=out"]);
+    regrade.args(RUN.replace("=out", "=appeal").split(' ')).arg("class/al_LATE_11_901_lab.tar.gz");
+    ended(regrade, 0);
+    assert_eq!(course.scores_in("appeal/canvas.csv"), "Al,11,,31.5");
+}
+
+#[test]
+#[ignore = "make e2e"]
 fn a_group_set_takes_the_maximum_and_the_grades_from_the_gradebook() {
     let course = Course::new("platform-groups", TERM, 0);
     course.hand_in("team1_11_901_lab", PASS);
