@@ -211,6 +211,10 @@ fn a_students_time_does_not_pass_to_an_upload_with_another_name() {
     course.hand_in("al_v2", PASS);
     expect(&course.run(RUN, 0), "time unknown (1): Al");
     expect(&course.run_term(&[], 1), "Al in lab: its time in --times is that of the upload it");
+
+    fs::remove_file(course.0.join("class/al_v2.tar.gz")).unwrap();
+    course.hand_in("al_v3", PASS);
+    expect(&course.run(RUN, 0), "time unknown (1): Al");
 }
 
 #[test]
