@@ -111,8 +111,10 @@ fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
         course.write("roster.csv", &format!("{header}\n{rows}"));
     };
     let has_zero = |options: &[&str], code| {
-        course.run_term(options, code);
-        course.scores_in("term/lab-canvas.csv").ends_with(",12,,0")
+        let is_promised = course.run_term(options, code).contains("the 0 is exported once");
+        let has_zero = course.scores_in("term/lab-canvas.csv").ends_with(",12,,0");
+        assert_eq!(is_promised, code == 0 && !has_zero);
+        has_zero
     };
     roster(",");
     course.run(RUN, 0);

@@ -9,6 +9,7 @@ use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
 use crate::class::grade::rounded;
+use crate::class::note::Note as OfRun;
 use crate::class::sheet::CAPPED;
 use crate::policy::course::Assignment;
 use crate::policy::time::Time;
@@ -80,9 +81,15 @@ impl Term {
                 }
             }
         }
+        let nothing = Note::Shared(OfRun::Nothing);
+        let lacks_zero =
+            self.accounts.iter().flat_map(|it| &it.entries).any(|it| {
+                it.notes.contains(&nothing) && it.member.is_none() && it.conflict.is_none()
+            });
         for (note, [who, remedies]) in lists {
             writeln!(text, "{} ({}): {}", note.text(), who.len(), first_names(&who))?;
-            for remedy in note.remedy().into_iter().chain(remedies.iter().map(String::as_str)) {
+            let advice = note.remedy().filter(|_| note != nothing || lacks_zero);
+            for remedy in advice.into_iter().chain(remedies.iter().map(String::as_str)) {
                 writeln!(text, "  {remedy}")?;
             }
         }
