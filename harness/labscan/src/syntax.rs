@@ -32,6 +32,10 @@ const STACK_BYTES: usize = MAX_DEPTH * (64 << 10);
 
 const TOO_DEEP: &str = "code that is nested too deeply";
 
+/// The two refusals that the compiler shares. Every other one is a limit of the scan.
+pub const NOT_UTF8: &str = "text that is not UTF-8";
+pub const NO_TOKENS: &str = "an unmatched delimiter or invalid token";
+
 /// The reason why the scan refuses to parse a file, and the line at which the problem occurs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Refusal {
@@ -75,11 +79,10 @@ pub fn tokenize(source: &[u8]) -> Result<TokenStream, Refusal> {
     if source.len() > MAX_BYTES {
         return Err(Refusal { line: 1, reason: "a file that is too large" });
     }
-    let text = str::from_utf8(source)
-        .map_err(|_| Refusal { line: 1, reason: "text that is not UTF-8" })?;
+    let text = str::from_utf8(source).map_err(|_| Refusal { line: 1, reason: NOT_UTF8 })?;
     let tokens = without_shebang(text)
         .parse::<TokenStream>()
-        .map_err(|error| Refusal::at(error.span(), "an unmatched delimiter or invalid token"))?;
+        .map_err(|error| Refusal::at(error.span(), NO_TOKENS))?;
     check_limits(tokens.clone(), 0, &mut 0)?;
     Ok(tokens)
 }
