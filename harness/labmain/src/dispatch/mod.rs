@@ -67,7 +67,10 @@ pub(crate) fn run(
         let package_has = |filter: &str| cargo::package_has(filter, &workspace.here, arguments);
         others = workspace.route(arguments, &own, package_has)?;
         let target = labrun::artefact_folder().with_file_name("");
-        is_outdated = Sources::read(&workspace.root, &workspace.labs).touch_changed(&target);
+        let sources = Sources::read(&workspace.root, &workspace.labs);
+        is_outdated = sources.touch_changed(&target)
+            | (cargo::takes_over(&target, workspace.root.path())
+                && sources.touch_libraries().is_ok());
     } else if let Some(program) = workspace.own_program() {
         workspace.check_filters(&program, &own, arguments)?;
     }
