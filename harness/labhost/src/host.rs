@@ -86,7 +86,7 @@ impl Host {
         data.positions.is_probing.store(false, SeqCst);
         let address = net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
             let hear = |caller| peers.hear(caller);
-            peers.member.answer_as(Some(&data), gate.as_deref(), to, &peers.local, hear)
+            peers.member.answer(&data, gate.as_deref(), to, &peers.local, hear)
         })?;
         // A few attempts are enough, since a server that starts later greets this one.
         self.greet_everyone(10);

@@ -75,17 +75,11 @@ pub struct Member {
 }
 
 impl Member {
-    /// Answers the calls on a connection until it ends.
-    pub fn answer(&self, connection: &mut Connection, service: &Service) -> io::Result<()> {
-        self.answer_as(None, None, connection, &service.clone().into(), |_| ())
-    }
-
-    /// Like [`answer`](Self::answer), but if `data` is given, the handshake also checks that neither server has
-    /// lost its data. Calls `hear` with the caller's server number before handling each request. Passes a client on to
-    /// `gate`.
-    pub(crate) fn answer_as(
+    /// Answers the calls on a connection until it ends. The handshake checks that neither server has lost its data.
+    /// Calls `hear` with the caller's server number before handling each request. Passes a client on to `gate`.
+    pub(crate) fn answer(
         &self,
-        data: Option<&Arc<Data>>,
+        data: &Arc<Data>,
         gate: Option<&Gate>,
         connection: &mut Connection,
         service: &OnceLock<Service>,
@@ -144,6 +138,7 @@ pub struct Peer {
     member: Member,
     to: usize,
     address: Address,
+    /// The caller's data folder, or `None` if the caller is a client.
     data: Option<Arc<Data>>,
     timeout: Duration,
     last_waits: Mutex<BTreeMap<CallClass, Arc<LastWait>>>,
@@ -151,8 +146,6 @@ pub struct Peer {
     idle: Mutex<Vec<Pooled>>,
     /// The time of the last failed connection attempt, and how long to back off after it.
     back_off: Mutex<Option<(Instant, Duration)>>,
-    /// Whether the caller is a client, and not a server.
-    is_client: bool,
     /// How the last handshake ended, if there was one.
     standing: Mutex<Option<Standing>>,
     complaints: Complaints,
@@ -163,7 +156,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Creates a pool for calls from `member` to server `to`. A call fails after `timeout`, which includes connecting
+    /// Creates a pool for a client's calls to server `to`. A call fails after `timeout`, which includes connecting
     /// but starts over while the request or the reply is being transferred.
     /// If the server still completes handshakes, each retry waits twice as long.
     pub fn new(member: Member, to: usize, address: impl Into<Address>, timeout: Duration) -> Peer {
@@ -178,7 +171,6 @@ impl Peer {
             last_waits,
             idle,
             back_off,
-            is_client: false,
             standing: Mutex::default(),
             complaints,
             has_complained: AtomicBool::new(false),
@@ -187,6 +179,7 @@ impl Peer {
         }
     }
 
+    /// Makes this the pool of the server that has this data folder.
     pub(crate) fn with_data(self, data: Arc<Data>) -> Peer {
         Peer { data: Some(data), ..self }
     }
@@ -200,12 +193,9 @@ impl Peer {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
         let connect = || self.address.connect_unless(tls, self.timeout, give_up);
-        let greeted = if self.is_client {
-            let greeted =
-                connect().and_then(|to| hello::greet_as_client(&self.member, self.to, to));
-            greeted.map(|connection| (connection, Link::default()))
-        } else {
-            hello::greet(&self.member, self.data.as_ref(), self.to, connect)
+        let greeted = match &self.data {
+            Some(data) => hello::greet(&self.member, data, self.to, connect),
+            None => connect().and_then(|to| hello::greet_as_client(&self.member, self.to, to)),
         };
         let greeted = greeted.map_err(tls::explain);
         *self.standing.lock() = Some(Standing::after(greeted.as_ref().err()));
@@ -253,7 +243,7 @@ impl Peer {
         let time_left = connection.get_mut().socket().take_deadline();
         let connecting = time_left.map_or(Duration::ZERO, |left| self.timeout.saturating_sub(left));
         // The line quotes the method, so it is true even of a call that only has a similar name.
-        if !self.is_client && (method.contains("Snap") || method.contains("snap")) {
+        if self.data.is_some() && (method.contains("Snap") || method.contains("snap")) {
             self.snapshots.log(format!("sends {method} to S{} ({} bytes)", self.to, request.len()));
         }
         let class = (method.to_owned(), size.ilog2());
@@ -278,7 +268,7 @@ impl Peer {
         }
         match answered {
             Ok(answered) if answered == number => {}
-            Ok(gate::REFUSED) if self.is_client => {
+            Ok(gate::REFUSED) if self.data.is_none() => {
                 return Err(io::Error::other(gate::Refused(String::from_utf8_lossy_owned(reply))));
             }
             Ok(_) => return Err(invalid("received a reply to a different call")),

@@ -131,7 +131,6 @@ impl Cluster {
             let is_over = Arc::new(AtomicBool::new(false));
             let pool = |(to, address): (usize, &Address)| {
                 wire::Peer::new(member.clone(), to, address.clone(), config.call_timeout())
-                    .for_client()
             };
             let servers: Arc<[_]> = config.servers.iter().enumerate().map(pool).collect();
             let peers = (0..servers.len()).map(|to| {

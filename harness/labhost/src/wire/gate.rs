@@ -134,12 +134,6 @@ fn is_refused_by(servers: &[Peer], give_up: &GiveUp) -> bool {
 }
 
 impl Peer {
-    /// Makes this the pool of a client.
-    #[must_use]
-    pub fn for_client(self) -> Peer {
-        Peer { is_client: true, ..self }
-    }
-
     /// Makes a client's call. The outer error is a refusal that a retry would get again. `servers` are the pools for
     /// the whole cluster.
     pub fn call_as_client(

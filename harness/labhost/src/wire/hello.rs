@@ -2,14 +2,13 @@
 //!
 //! | version | the caller sends | the server answers |
 //! | --- | --- | --- |
-//! | 1, without a data folder | [`Hello`] | an empty frame to accept, or the reason for refusing |
-//! | 3, for clients | [`Hello`], whose `from` is ignored | as in version 1 |
+//! | 3, for clients | [`Hello`], whose `from` is ignored | an empty frame to accept, or the reason for refusing |
 //! | 4 | [`Hello`], [`Introduction`] and a [`Report`] | the ID of its data folder or a [`Refusal`], and a [`Report`] |
+//! | any other | anything | the reason for refusing, in a frame of version 1 |
 
 use std::io::{self, BufRead as _};
 use std::sync::Arc;
 
-use labgob::Decoder;
 use serde::{Deserialize, Serialize};
 
 use super::Member;
@@ -83,42 +82,30 @@ pub(super) enum Refusal {
 /// Connects to server `to`, and performs the caller's side of the handshake.
 pub(super) fn greet(
     member: &Member,
-    data: Option<&Arc<Data>>,
+    data: &Arc<Data>,
     to: usize,
     connect: impl Fn() -> io::Result<Connection>,
 ) -> io::Result<(Connection, Link)> {
     let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: member.me, to };
-    let exchange = |version, request: Vec<u8>| -> io::Result<_> {
-        let mut connection = connect()?;
-        frame::send(connection.get_mut(), version, &[&request])?;
-        let (version, answer) = read(&mut connection)?;
-        Ok((connection, version, answer))
+    let identity = &data.identity;
+    let (is_extended, expected) = (identity.is_extended, identity.of(to));
+    let introduction = Introduction { is_extended, id: identity.id, expected };
+    let ours = data.positions.report(expected);
+    let request = labgob::to_bytes(&(hello, introduction, ours));
+    let mut connection = connect()?;
+    frame::send(connection.get_mut(), POSITIONED, &[&request])?;
+    let (version, answer) = read(&mut connection)?;
+    if version != POSITIONED {
+        return Err(invalid("it runs release 2027.2 or earlier: upgrade it"));
+    }
+    let (verdict, theirs) = labgob::from_bytes(&answer).map_err(invalid)?;
+    let id = match verdict {
+        Ok(id) if ours.is_probe || identity.meet(to, id)? => id,
+        Ok(_) => return Err(invalid(Refusal::ServerLostData(member.me).to_string())),
+        Err(Refusal::CallerLostData(_)) => data.stop_as_replaced(to),
+        Err(refusal) => return Err(invalid(refusal.to_string())),
     };
-    if let Some(data) = data {
-        let identity = &data.identity;
-        let (is_extended, expected) = (identity.is_extended, identity.of(to));
-        let introduction = Introduction { is_extended, id: identity.id, expected };
-        let ours = data.positions.report(expected);
-        let meet = |verdict: Result<u64, Refusal>| match verdict {
-            Ok(id) if ours.is_probe || identity.meet(to, id)? => Ok(id),
-            Ok(_) => Err(invalid(Refusal::ServerLostData(member.me).to_string())),
-            Err(Refusal::CallerLostData(_)) => data.stop_as_replaced(to),
-            Err(refusal) => Err(invalid(refusal.to_string())),
-        };
-        let (connection, version, answer) =
-            exchange(POSITIONED, labgob::to_bytes(&(&hello, &introduction, ours)))?;
-        if version != POSITIONED {
-            return Err(invalid("it runs release 2027.2 or earlier: upgrade it"));
-        }
-        let (verdict, theirs) = labgob::from_bytes(&answer).map_err(invalid)?;
-        return Ok((connection, Link::between(data, &ours, (to, meet(verdict)?), &theirs)?));
-    }
-    let (connection, _, refusal) = exchange(PLAIN, labgob::to_bytes(&hello))?;
-    if refusal.is_empty() {
-        Ok((connection, Link::default()))
-    } else {
-        Err(invalid(String::from_utf8_lossy(&refusal)))
-    }
+    Ok((connection, Link::between(data, &ours, (to, id), &theirs)?))
 }
 
 /// Performs a client's side of the handshake.
@@ -126,12 +113,12 @@ pub(super) fn greet_as_client(
     member: &Member,
     to: usize,
     mut connection: Connection,
-) -> io::Result<Connection> {
+) -> io::Result<(Connection, Link)> {
     let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: 0, to };
     frame::send(connection.get_mut(), CLIENT, &[&labgob::to_bytes(&hello)])?;
     let (_, refusal) = read(&mut connection)?;
     match String::from_utf8_lossy(&refusal) {
-        refusal if refusal.is_empty() => Ok(connection),
+        refusal if refusal.is_empty() => Ok((connection, Link::default())),
         refusal if refusal.starts_with(MISMATCH) => Err(Mismatch::error(refusal)),
         refusal => Err(invalid(refusal)),
     }
@@ -165,18 +152,16 @@ pub(super) fn welcome_client<T>(
 /// Performs the server's side of the handshake, and returns the caller's number.
 pub(super) fn welcome(
     member: &Member,
-    data: Option<&Arc<Data>>,
+    data: &Arc<Data>,
     (version, body): (u64, Vec<u8>),
     connection: &mut Connection,
 ) -> io::Result<(usize, Link)> {
-    let identity = data.map(|data| &data.identity);
-    let verdict = admit(member, identity, version, &body, |from| connection.get_ref().may_be(from));
-    let refused = |refusal: Refusal| invalid(refusal.to_string());
-    let Some(data) = data.filter(|_| version == POSITIONED) else {
-        let refusal = verdict.as_ref().err().map_or_default(Refusal::to_string);
+    if version != POSITIONED {
+        let refusal = format!("the caller has protocol version {version}, not 4");
         frame::send(connection.get_mut(), PLAIN, &[refusal.as_bytes()])?;
-        return Ok((verdict.map_err(refused)?.0, Link::default()));
-    };
+        return Err(invalid(refusal));
+    }
+    let verdict = admit(member, &data.identity, &body, |from| connection.get_ref().may_be(from));
     let caller = verdict.as_ref().ok().and_then(|(from, _)| data.identity.of(*from));
     let ours = data.positions.report(caller);
     let answer = labgob::to_bytes(&(verdict.as_ref().map(|_| data.identity.id), ours));
@@ -185,9 +170,9 @@ pub(super) fn welcome(
     if let Err(Refusal::ServerLostData(witness)) = verdict {
         data.stop_as_replaced(witness);
     }
-    let (from, theirs) = verdict.map_err(refused)?;
-    let link = match caller.zip(theirs) {
-        Some((id, theirs)) => Link::between(data, &ours, (from, id), &theirs)?,
+    let (from, theirs) = verdict.map_err(|refusal| invalid(refusal.to_string()))?;
+    let link = match caller {
+        Some(id) => Link::between(data, &ours, (from, id), &theirs)?,
         None => Link::default(),
     };
     sent.map(|()| (from, link))
@@ -196,35 +181,27 @@ pub(super) fn welcome(
 /// Validates a handshake, and returns the caller's number and report if it is accepted.
 pub(super) fn admit(
     member: &Member,
-    identity: Option<&Identity>,
-    version: u64,
+    identity: &Identity,
     body: &[u8],
     may_be: impl Fn(usize) -> bool,
-) -> Result<(usize, Option<Report>), Refusal> {
+) -> Result<(usize, Report), Refusal> {
     let refuse = |reason: String| Err(Refusal::Other(reason));
-    if version != POSITIONED && (version != PLAIN || identity.is_some()) {
-        return refuse(format!("the caller has protocol version {version}, not 4"));
-    }
-    let (hello, introduction, report) = decode(version, body)
+    let (hello, caller, report): (Hello, Introduction, Report) = labgob::from_bytes(body)
         .map_err(|error| Refusal::Other(format!("invalid handshake: {error}")))?;
-    let is_extended = identity.is_some_and(|identity| identity.is_extended);
-    let caller_is_extended = introduction.as_ref().is_some_and(|caller| caller.is_extended);
-    let from = hello.from;
+    let (from, is_extended) = (hello.from, identity.is_extended);
     if recovery::supersedes(&member.cluster, &hello.cluster) {
         return Err(Refusal::CallerLostData(from));
     }
     // A server that has lost its data no longer knows that it has joined, so its size says nothing.
-    let known = identity.and_then(|identity| identity.of(from));
-    let is_replaced = known.zip(introduction.as_ref()).is_some_and(|(id, caller)| id != caller.id);
+    let is_replaced = identity.of(from).is_some_and(|id| id != caller.id);
     // Nor does `raftd init` know whether its server will join.
-    let is_probe = report.is_some_and(|report| report.is_probe);
-    let is_new = is_probe && introduction.as_ref().is_some_and(|caller| caller.expected.is_none());
+    let is_new = report.is_probe && caller.expected.is_none();
     let size = if is_replaced || is_new { member.size } else { hello.size };
     Hello { size, ..hello }
-        .check(member, is_extended || caller_is_extended)
+        .check(member, is_extended || caller.is_extended)
         .map_err(Refusal::Other)?;
     // A probe's mode does not matter: it makes no calls, and `raftd init` has not chosen one yet.
-    if caller_is_extended != is_extended && !is_probe {
+    if caller.is_extended != is_extended && !report.is_probe {
         let [with, without] = if is_extended { [member.me, from] } else { [from, member.me] };
         return refuse(format!(
             "S{with} uses the extensions of Lab 6, but S{without} does not: see `raftd serve --help`"
@@ -234,22 +211,8 @@ pub(super) fn admit(
     if from >= count || !may_be(from) {
         return refuse(format!("the caller cannot prove that it is S{from}"));
     }
-    if let (Some(identity), Some(caller)) = (identity, introduction) {
-        compare_data(identity, from, &caller, is_probe)?;
-    }
+    compare_data(identity, from, &caller, report.is_probe)?;
     Ok((from, report))
-}
-
-fn decode(
-    version: u64,
-    body: &[u8],
-) -> Result<(Hello, Option<Introduction>, Option<Report>), labgob::DecodeError> {
-    let mut decoder = Decoder::new(body);
-    let hello = decoder.decode()?;
-    let introduction = (version == POSITIONED).then(|| decoder.decode()).transpose()?;
-    let report = (version == POSITIONED).then(|| decoder.decode()).transpose()?;
-    decoder.finish()?;
-    Ok((hello, introduction, report))
 }
 
 fn compare_data(

@@ -5,11 +5,13 @@ use std::thread;
 
 use labrpc::Rpc;
 use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
 
 use super::hello::{self, MAX_HELLO, PLAIN};
 use super::*;
+use crate::extended::Start;
 use crate::fuzz::mutations;
-use crate::{frame, net};
+use crate::{Config, frame, net};
 
 #[derive(Serialize, Deserialize)]
 struct Join(Vec<String>);
@@ -27,15 +29,45 @@ fn member(me: usize) -> Member {
     Member { cluster: "ours".to_owned(), size: 3, me, max_message: 100, tls: None }
 }
 
+thread_local! {
+    /// The data folders of S0 and S1, which have met.
+    static FOLDERS: ([Arc<Data>; 2], TempDir) = {
+        let scratch = tempfile::tempdir().unwrap();
+        let both = [0, 1].map(|me| {
+            let (servers, data) = (vec![net::loopback(1).into(); 3], scratch.path().join(me.to_string()));
+            let config = Config { cluster: "ours".to_owned(), servers, me, data, ..Config::default() };
+            Data::open(&config, Start::Plain, false, "").unwrap().0
+        });
+        for (me, other) in [(0, 1), (1, 0)] {
+            both[me].positions.is_probing.store(false, Relaxed);
+            assert!(both[me].identity.meet(other, both[other].identity.id).unwrap());
+        }
+        (both, scratch)
+    };
+}
+
+fn data(me: usize) -> Arc<Data> {
+    FOLDERS.with(|(both, _)| Arc::clone(&both[me]))
+}
+
+fn peer(caller: Member, to: usize, address: SocketAddr, timeout: Duration) -> Peer {
+    let data = data(caller.me);
+    Peer::new(caller, to, address, timeout).with_data(data)
+}
+
+fn server(member: Member, service: Service) -> impl Fn(&mut Connection) -> io::Result<()> {
+    let (data, service) = (data(member.me), OnceLock::from(service));
+    move |connection| member.answer(&data, None, connection, &service, |_| ())
+}
+
 fn listen(member: Member) -> SocketAddr {
     let tls = member.tls.clone();
-    let answer = move |connection: &mut _| member.answer(connection, &service());
-    net::listen(net::loopback(0), tls, net::spawn_thread, answer).unwrap()
+    net::listen(net::loopback(0), tls, net::spawn_thread, server(member, service())).unwrap()
 }
 
 /// Calls `Join` with the words `a` and `b`. Returns the reply (`ab`), or the error message if the call fails.
 fn join(caller: Member, to: usize, address: SocketAddr) -> String {
-    let peer = Peer::new(caller, to, address, IDLE);
+    let peer = peer(caller, to, address, IDLE);
     let reply = peer.exchange("Join", &labgob::to_bytes(&["a", "b"][..]), None);
     reply.map_or_else(|error| error.to_string(), |reply| labgob::from_bytes(&reply).unwrap())
 }
@@ -51,7 +83,7 @@ fn only_members_of_the_cluster_are_served() {
         "the caller knows 5 servers, not 3"
     );
     assert_eq!(join(member(1), 2, address), "the caller wants S2, but has reached S0");
-    let refusal = hello::admit(&member(0), None, 3, &[], |_| true).unwrap_err();
+    let refusal = Peer::new(member(1), 0, address, IDLE).connect(None).map(drop).unwrap_err();
     assert_eq!(refusal.to_string(), "the caller has protocol version 3, not 4");
 }
 
@@ -83,7 +115,7 @@ fn with_tls_both_sides_prove_who_they_are() {
 #[test]
 fn a_call_to_a_silent_server_ends() {
     let silent = TcpListener::bind(net::loopback(0)).unwrap();
-    let peer = Peer::new(member(1), 0, silent.local_addr().unwrap(), BACK_OFF_MIN);
+    let peer = peer(member(1), 0, silent.local_addr().unwrap(), BACK_OFF_MIN);
     assert_eq!(peer.call("Join", &[0]), Err(NoReply));
 }
 
@@ -115,16 +147,17 @@ fn a_stalled_call_waits_only_once_under_tls() {
 fn connecting_counts_towards_the_timeout() {
     const STEP: Duration = Duration::from_millis(700);
     let slow = Service::new().on(|Join(_)| (thread::sleep(STEP), String::new()).1);
+    let server = server(member(0), slow);
     let answer = move |connection: &mut _| {
         thread::sleep(STEP);
-        member(0).answer(connection, &slow)
+        server(connection)
     };
     let address = net::listen(net::loopback(0), None, net::spawn_thread, answer).unwrap();
     // A delay of this thread can pass for a long round trip, so one failure is enough.
     assert!((0..20).any(|_| {
-        Peer::new(member(1), 0, address, Duration::from_secs(1)).call("Join", &[0]).is_err()
+        peer(member(1), 0, address, Duration::from_secs(1)).call("Join", &[0]).is_err()
     }));
-    let peer = Peer::new(member(1), 0, address, Duration::from_secs(1));
+    let peer = peer(member(1), 0, address, Duration::from_secs(1));
     assert!((0..100).any(|_| peer.call("Join", &[0]).is_ok()));
 }
 
@@ -135,9 +168,9 @@ fn a_call_that_always_outlasts_the_timeout_succeeds_when_retried() {
         thread::sleep(TIMEOUT * u32::try_from(words.len()).unwrap());
         words.concat()
     });
-    let answer = move |connection: &mut _| member(0).answer(connection, &slow);
+    let answer = server(member(0), slow);
     let address = net::listen(net::loopback(0), None, net::spawn_thread, answer).unwrap();
-    let peer = Peer::new(member(1), 0, address, TIMEOUT);
+    let peer = peer(member(1), 0, address, TIMEOUT);
     assert!((0..100).any(|_| {
         let _ = peer.call("Join", &[0]); // a quick heartbeat must not reset the timeout
         peer.call("Join", &labgob::to_bytes(&["word"; 5][..])).is_ok()
@@ -150,17 +183,18 @@ fn a_call_that_always_outlasts_the_timeout_succeeds_when_retried() {
 fn a_call_does_not_time_out_while_its_request_is_being_received() {
     const SIZE: usize = 3 << 20;
     let large = |me| Member { max_message: 2 * SIZE, ..member(me) };
+    let data = data(0);
     let answer = move |connection: &mut Connection| {
-        hello::welcome(&large(0), None, hello::read(connection)?, connection)?;
+        let (_, link) = hello::welcome(&large(0), &data, hello::read(connection)?, connection)?;
         for _ in 0..SIZE >> 16 {
             thread::sleep(Duration::from_millis(50));
             connection.read_exact(&mut vec![0; 1 << 16])?;
         }
-        frame::send(connection.get_mut(), 1, &[b"done"])?;
+        link.send(connection, 1, &[b"done"])?;
         io::copy(connection, &mut io::sink()).map(drop)
     };
     let address = net::listen(net::loopback(0), None, net::spawn_thread, answer).unwrap();
-    let peer = Peer::new(large(1), 0, address, Duration::from_secs(1));
+    let peer = peer(large(1), 0, address, Duration::from_secs(1));
     assert_eq!(peer.call("Join", &vec![0; SIZE]).as_deref(), Ok(&b"done"[..]));
 }
 
@@ -187,16 +221,16 @@ fn a_handshake_that_trickles_in_is_cut_off() {
     let record = [&[22, 3, 1, 4, 0][..], &[0; 1024]].concat();
     let hello = frame::encode(PLAIN, &[&[0; MAX_HELLO]]).unwrap();
     for (tls, bytes) in [(None, hello), (Some(Tls::load(folder, "client").unwrap()), record)] {
-        let (mut caller, server) = pair();
+        let (mut caller, accepted) = pair();
         thread::spawn(move || {
             bytes.chunks(1).try_for_each(|byte| {
                 thread::sleep(Duration::from_millis(10));
                 caller.write_all(byte)
             })
         });
-        let connection = net::accept(server, tls.as_ref(), Duration::from_millis(200));
+        let connection = net::accept(accepted, tls.as_ref(), Duration::from_millis(200));
         let error =
-            connection.and_then(|mut to| member(0).answer(&mut to, &service())).unwrap_err();
+            connection.and_then(|mut to| server(member(0), service())(&mut to)).unwrap_err();
         assert!(matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock), "{error}");
     }
 }
@@ -230,7 +264,7 @@ fn progress_renews_a_deadline_but_a_trickle_does_not() {
 fn no_call_is_lost_on_a_connection_from_before_a_restart() {
     let (closed, _) = pair();
     assert_eq!(closed.peek(&mut [0]).unwrap(), 0);
-    let peer = Peer::new(member(1), 0, listen(member(0)), IDLE);
+    let peer = peer(member(1), 0, listen(member(0)), IDLE);
     let (connection, link) = (net::accept(closed, None, IDLE).unwrap(), Link::default());
     peer.idle.lock().push(Pooled { connection, link, calls: 9, last_used: Instant::now() });
     for calls in 1..=2 {
@@ -256,18 +290,16 @@ fn fuzzed_frames_are_refused_within_the_limit() {
 #[test]
 fn fuzzed_bodies_cause_no_panic() {
     let request = [&b"Join\0"[..], &labgob::to_bytes(&["some", "words"][..])].concat();
-    let (service, server) = (service(), member(0));
+    let (service, server, data) = (service(), member(0), data(0));
     let plain = labgob::to_bytes(&("ours", 3_usize, 1_usize, 0_usize));
     let introduced = [plain.clone(), labgob::to_bytes(&(true, u64::MAX, Some(7_u64)))].concat();
     let positioned = [&introduced[..], &[7, 9, 8, 6, 5, 0]].concat();
     assert!(
-        hello::admit(&server, None, 4, &positioned, |_| true)
+        hello::admit(&server, &data.identity, &positioned, |_| true)
             .is_err_and(|refusal| refusal.to_string().contains("Lab 6"))
     );
     for body in mutations(&[request, plain, introduced, positioned]) {
-        for version in [1, 2, 4] {
-            let _ = hello::admit(&server, None, version, &body, |_| true);
-        }
+        let _ = hello::admit(&server, &data.identity, &body, |_| true);
         let _ = split(&body).map(|(method, request)| dispatch(&service, method, request));
     }
 }

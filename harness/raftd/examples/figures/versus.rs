@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 use labgob::Bytes;
-use labhost::net;
-use labhost::wire::{Member, Peer};
+use labhost::extended::Start;
+use labhost::wire::{Gate, Peer};
+use labhost::{Config, Host, net};
 use labrpc::{Rpc, Service};
 use labrt::sim::{self, Engine};
 use nix::sys::signal::Signal::{self, SIGCONT, SIGKILL, SIGSTOP};
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::etcd::Etcd;
 use crate::store::{Load, Store, Until};
-use crate::{eventually, percentile, raftd};
+use crate::{eventually, folder, percentile, raftd};
 
 const NAMES: [&str; 2] = ["raftd", "etcd"];
 
@@ -161,13 +162,13 @@ fn round_trips() -> Result<()> {
         move || while echo.read_exact(&mut bytes).is_ok() && echo.write_all(&bytes).is_ok() {},
     );
 
-    let member =
-        |me| Member { cluster: "bench".to_owned(), size: 2, me, max_message: 1000, tls: None };
-    let service = Service::new().on(|Echo(bytes)| bytes);
-    let address = net::listen(net::loopback(0), None, net::spawn_task, move |to| {
-        member(0).answer(to, &service)
-    })?;
-    let peer = Peer::new(member(1), 0, address, Duration::from_secs(2));
+    let (servers, data) = (vec![net::loopback(0).into()], folder(0));
+    let config = Config { cluster: "bench".to_owned(), servers, data, ..Config::default() };
+    let _ = std::fs::remove_dir_all(&config.data);
+    let host = Host::open(&config, Start::Plain, None, "")?;
+    let address = host.listen(Some(Arc::new(Gate::new(vec![Echo::METHOD]))))?;
+    host.answer_with(Service::new().on(|Echo(bytes)| bytes));
+    let peer = Peer::new(config.member("client")?, 0, address, Duration::from_secs(2));
     let (end, request) = (labrpc::harness::client_end("S0", Arc::new(peer)), Echo((&bytes).into()));
 
     let mut results = [Vec::new(), Vec::new()];
