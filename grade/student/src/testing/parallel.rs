@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::thread;
+use std::{iter, thread};
 
 use anyhow::{Result, anyhow};
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -13,33 +13,22 @@ pub fn jobs(asked: Option<NonZeroUsize>) -> usize {
     asked.or_else(cores).map_or(1, NonZeroUsize::get)
 }
 
-/// Calls `work` on each item, using `jobs` threads. `work` also receives the thread's zero-based index.
+/// Calls `work` on each item, using `jobs` threads.
 ///
 /// Returns the first error. A thread that hits an error stops taking items, but the other threads carry on.
 ///
 /// # Panics
 ///
 /// If `work` panics.
-pub fn each<I>(
-    jobs: usize,
-    items: I,
-    work: impl Fn(u32, I::Item) -> Result<()> + Sync,
-) -> Result<()>
+pub fn each<I>(jobs: usize, items: I, work: impl Fn(I::Item) -> Result<()> + Sync) -> Result<()>
 where
     I: IntoIterator<IntoIter: Send>,
 {
     let items = Mutex::new(items.into_iter().fuse());
     let next = || items.lock().next();
-    let on_thread = |number: u32| {
-        while let Some(item) = next() {
-            work(number, item)?;
-        }
-        Ok(())
-    };
-    let on_thread = &on_thread;
+    let on_thread = || iter::from_fn(next).try_for_each(&work);
     thread::scope(|scope| {
-        let numbers = 0..u32::try_from(jobs).unwrap_or(1);
-        let threads: Vec<_> = numbers.map(|n| scope.spawn(move || on_thread(n))).collect();
+        let threads: Vec<_> = (0..jobs).map(|_| scope.spawn(on_thread)).collect();
         let mut results = threads.into_iter().map(|thread| thread.join().expect("no panic"));
         results.try_for_each(|result| result)
     })
@@ -66,7 +55,7 @@ pub fn depth_first<T: Send>(
     let work = |task| {
         catch_unwind(AssertUnwindSafe(|| work(task))).map_err(|_| anyhow!("a worker panicked"))?
     };
-    each(jobs, 0..jobs, |_, _| {
+    each(jobs, 0..jobs, |_| {
         let mut queue = queue.lock();
         loop {
             changed.wait_while(&mut queue, |queue| queue.waiting.is_empty() && queue.running > 0);

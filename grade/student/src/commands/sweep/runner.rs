@@ -75,7 +75,7 @@ impl Runner {
     ) -> Result<()> {
         let is_broken = AtomicBool::new(false);
         let chunks = chunks.take_while(|_| !stop.load(Relaxed) && !is_broken.load(Relaxed));
-        parallel::each(jobs, chunks, |_, (about, seeds)| {
+        parallel::each(jobs, chunks, |(about, seeds)| {
             let command = || {
                 let mut command = self.binaries[&about.test].command();
                 command.envs(&self.variables);
