@@ -22,11 +22,6 @@ pub fn decode(bytes: &[u8]) -> Result<String> {
     Ok(tidied(&labbase::decode(bytes.to_vec())?))
 }
 
-/// Returns the text if it is UTF-8. UTF-16 without a byte order mark can pass for UTF-8, but then has zeros.
-pub fn as_utf8(bytes: &[u8]) -> Option<&str> {
-    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
-}
-
 /// Reads a text file without decoding it.
 pub fn bytes(file: &Path) -> Result<Vec<u8>> {
     let name = file.display();
