@@ -58,14 +58,10 @@ pub(super) fn check(root: &Root, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn missing_part(record: &RunRecord) -> Option<&String> {
-    if let Some(Cause::Unwritten { part }) = &record.cause { part.as_ref() } else { None }
-}
-
 fn names_the_missing_part(record: &RunRecord) -> Result<()> {
     let Record { test, report, wall_seconds, .. } = &record.base;
     let report = report.as_ref().with_context(|| format!("{test} passes without a solution"))?;
-    let names_it = missing_part(record).is_some();
+    let names_it = matches!(record.cause, Some(Cause::Unwritten { part: Some(_) }));
     ensure!(names_it, "{test} should name the missing part, but reports:\n{report}");
     ensure!(*wall_seconds <= MAX_FAIL_SECONDS, "{test} takes {wall_seconds:.1} s to fail");
     Ok(())
