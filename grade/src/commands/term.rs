@@ -112,12 +112,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let exceptions = Exceptions::find(options.exceptions.as_deref(), &course)?;
     let out = options.out.as_deref().map(resolved).transpose()?;
     if let Some(out) = &out {
-        // Inside the workspace, the output would become part of the handout and of every grading run's sources.
-        ensure!(
-            !out.starts_with(root.path()) || out.starts_with(root.join("target")),
-            "{} is inside the workspace: use a folder outside the workspace, or under its target/",
-            out.display()
-        );
+        super::run::check_outside(&root, out)?;
     }
     let gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
     let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
