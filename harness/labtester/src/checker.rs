@@ -55,8 +55,9 @@ impl Checker {
 
 #[doc(hidden)]
 impl Checker {
-    /// Creates a checker with an empty history, for a cluster of the given size.
-    pub(crate) fn new(servers: usize) -> Checker {
+    /// Creates a checker with an empty history, for the servers of `group`.
+    pub(crate) fn of(group: &Group) -> Checker {
+        let servers = group.len();
         let history = History {
             applied: Applied::new(servers),
             elections: Elections::new(servers),
@@ -66,13 +67,9 @@ impl Checker {
             history: Mutex::new(history),
             changed: Condvar::new(),
             majorities: parking_lot::Mutex::new(Majorities::new(servers)),
-            accuse: Box::new(|failure| failure),
+            accuse: Box::new(group.accuser()),
             explain: OnceLock::new(),
         }
-    }
-
-    pub(crate) fn of(group: &Group) -> Checker {
-        Checker { accuse: Box::new(group.accuser()), ..Checker::new(group.len()) }
     }
 
     /// Registers a function that can add details to every violation. It must not block. Call this at most once.
