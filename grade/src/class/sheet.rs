@@ -148,7 +148,7 @@ impl Sheet {
 
     /// Compares a student's final score with their grade on the platform. `is_absent` says that they have no submission.
     ///
-    /// An export may replace an earlier one, except with the 0 for missing work: that work may be in another download.
+    /// By default, an export replaces an earlier one, except with the 0 for missing work: that work may be in another download.
     pub(crate) fn conflict(
         &self,
         total: Total,
@@ -159,11 +159,12 @@ impl Sheet {
         let grade = self.shown.get(student).filter(|_| self.misfit(total).is_none())?.clone();
         let score = number(Some(self.export(total, [(student, points)].into_iter()).scores[0].1));
         let id = self.id(student);
-        if grade == score || !is_absent && self.exported.contains(&[id.clone(), grade.clone()]) {
-            return None;
-        }
         let earlier = self.settled.get(&id).filter(|it| it.grade == grade && it.score == score);
         let keeps = self.choices.keeps(student, &grade, earlier.and_then(|it| it.keeps));
+        let is_ours = !is_absent && self.exported.contains(&[id, grade.clone()]);
+        if grade == score || is_ours && keeps.is_none() {
+            return None;
+        }
         let kept = || Some(grade.parse::<f64>().ok()? / self.factor(total));
         let points = keeps.and_then(|keeps| if keeps { kept() } else { Some(points) });
         Some(Conflict { keeps: points.and(keeps), grade, score, points })

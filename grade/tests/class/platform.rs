@@ -44,9 +44,15 @@ fn the_term_follows_a_choice_until_either_value_changes() {
     course.expect_in("term/term.csv", "\nBo,bo,20,35,");
     course.expect_in("term/feedback/Bo.txt", "lab: 20 of 35 points\n  the platform's grade stands");
 
-    // Staff upload the export, and later give Al a 0 for cheating. Keeping it outlasts the next batch of zeros.
+    // Staff upload the export, and keep it when Al's score falls.
     course.export_from_canvas(35, ["31.50", "20.00"]);
     course.run_term(&[], 0);
+    course.write("exceptions.toml", "students.Al.score.lab = 5");
+    course.run_term(&["--exceptions=exceptions.toml", "--keep-grade=lab=Al"], 0);
+    course.run_term(&["--exceptions=exceptions.toml"], 0);
+    course.expect_in("term/term.csv", "\nAl,al,31.5,35,");
+
+    // They later give Al a 0 for cheating. Keeping it outlasts the next batch of zeros.
     course.export_from_canvas(35, ["0.00", "20.00"]);
     course.run_term(&[], 1);
     course.run_term(&["--keep-grade=lab=Al"], 0);
