@@ -38,7 +38,7 @@ struct Paths<F>(F);
 
 impl<F: Fn(&str) -> Option<String>> VisitMut for Paths<F> {
     fn visit_string_mut(&mut self, text: &mut Formatted<String>) {
-        if let Some(path) = self.0(text.value()) {
+        if let Some(path) = self.0(text.value()).filter(|path| path != text.value()) {
             let old = std::mem::replace(text, Formatted::new(path));
             text.decor_mut().clone_from(old.decor());
         }
