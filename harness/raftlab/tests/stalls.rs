@@ -406,7 +406,10 @@ fn overtaken_by_its_child() {
 #[test]
 fn a_stall_at_a_spawn_is_placed_in_the_users_code() {
     let (_, report) = run("overtaken_by_its_child", &[]);
-    assert!(report.contains("it was overtaken") && report.contains("µs after raftlab"), "{report}");
+    assert!(
+        report.contains("it was overtaken") && report.contains("µs after harness/raftlab/tests"),
+        "{report}"
+    );
     assert!(!report.contains("labrt/src"), "{report}");
 }
 
