@@ -70,7 +70,7 @@ impl Sheet {
         let (mut sheet, mut settled) = (self.clone(), self.settled.clone());
         sheet.recall(file)?;
         settled.extend(conflicts.into_iter().map(|(student, it)| (self.id(student), it.clone())));
-        settled.retain(|_, conflict| conflict.keeps.is_some());
+        settled.retain(|id, conflict| conflict.keeps.is_some() || self.settled.contains_key(id));
         let Sheet { exported: scores, has_stale_roster, .. } = sheet;
         let version = if settled.is_empty() { 1 } else { VERSION };
         let stored = Stored { version, scores, has_stale_roster, settled };

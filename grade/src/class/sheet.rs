@@ -64,7 +64,7 @@ pub(crate) struct Sheet {
     /// Each student's grade on the platform, as an export would write it.
     #[serde(skip)]
     pub(crate) shown: BTreeMap<String, String>,
-    /// The conflicts that staff have settled earlier, by the platform's id for the student.
+    /// The conflicts that staff have settled earlier, even if the choice has since lapsed, by the platform's id for the student.
     #[serde(skip)]
     pub(crate) settled: BTreeMap<String, Conflict>,
     /// What staff have chosen on the command line.
@@ -161,7 +161,10 @@ impl Sheet {
         let id = self.id(student);
         let earlier = self.settled.get(&id).filter(|it| it.grade == grade && it.score == score);
         let keeps = self.choices.keeps(student, &grade, earlier.and_then(|it| it.keeps));
-        let is_ours = !is_absent && self.exported.contains(&[id, grade.clone()]);
+        // Once staff have chosen about a grade, it is no longer only this grader's.
+        let is_ours = !is_absent
+            && !self.settled.contains_key(&id)
+            && self.exported.contains(&[id, grade.clone()]);
         if grade == score || is_ours && keeps.is_none() {
             return None;
         }

@@ -51,6 +51,11 @@ fn the_term_follows_a_choice_until_either_value_changes() {
     course.run_term(&["--exceptions=exceptions.toml", "--keep-grade=lab=Al"], 0);
     course.run_term(&["--exceptions=exceptions.toml"], 0);
     course.expect_in("term/term.csv", "\nAl,al,31.5,35,");
+    course.write("exceptions.toml", "students.Al.score.lab = 6");
+    for _ in 0..2 {
+        let printed = course.run_term(&["--exceptions=exceptions.toml"], 1);
+        expect(&printed, "31.5 on the platform, 5.4 here");
+    }
 
     // They later give Al a 0 for cheating. Keeping it outlasts the next batch of zeros.
     course.export_from_canvas(35, ["0.00", "20.00"]);
