@@ -47,7 +47,7 @@ impl Sheet {
             ensure!(version <= VERSION, "{} was written by a later release", record.display());
             self.exported.extend(scores);
             self.has_stale_roster |= has_stale_roster;
-            self.settled = settled;
+            self.settled.extend(settled);
         }
         // The record may lack the file's current scores, as when an earlier release wrote them.
         let (ledger, name) = ledger::beside(file)?;
