@@ -30,6 +30,9 @@ pub(super) const UNNAMED: &str = "raftlab";
 /// The title of the list of [`Export::capped`].
 pub(crate) const CAPPED: &str = "exported as the maximum, because Moodle ignores higher scores";
 
+/// What the summaries call the number of students whose missing work is in the export.
+pub(crate) const ZEROS: &str = "zeros exported for missing work";
+
 /// The header and the cell value of the last column in a Brightspace gradebook.
 pub(super) const END_OF_LINE: [&str; 2] = ["End-of-Line Indicator", "#"];
 

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::overview::{Concern, Overview, Rate, step};
 use crate::class::grade::rounded;
+use crate::class::sheet::ZEROS;
 
 /// The number of terminal lines that the brief summary may use. This leaves one line for the prompt, and one for a
 /// blank line above the summary.
@@ -124,7 +125,13 @@ impl Overview<'_> {
             let names: Vec<&str> = standings.iter().map(|standing| standing.student).collect();
             list(&format!("not in {file}"), &names, columns)
         });
-        left_out.into_iter().chain(self.other_scale()).collect()
+        // If only part of the class was passed in, these zeros are wrong.
+        let zeros = self.book.export(&self.standings).and_then(|(sheet, export)| {
+            let absent = self.standings.iter().filter(|one| one.row.is_none());
+            let zeros = absent.filter(|one| export.scores.contains(&(one.student, 0.0))).count();
+            (zeros > 0).then(|| format!("{}: {ZEROS}: {zeros}", sheet.file))
+        });
+        left_out.into_iter().chain(zeros).chain(self.other_scale()).collect()
     }
 }
 

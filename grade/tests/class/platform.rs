@@ -122,9 +122,10 @@ fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
         course.write("roster.csv", &format!("{header}\n{rows}"));
     };
     let has_zero = |options: &[&str], code| {
-        let is_promised = course.run_term(options, code).contains("the 0 is exported once");
+        let printed = course.run_term(options, code);
         let has_zero = course.scores_in("term/lab-canvas.csv").ends_with(",12,,0");
-        assert_eq!(is_promised, code == 0 && !has_zero);
+        assert_eq!(printed.contains("the 0 is exported once"), code == 0 && !has_zero);
+        assert_eq!(printed.contains("lab: zeros exported for missing work: 1\n"), has_zero);
         has_zero
     };
     roster(",");
@@ -156,6 +157,29 @@ fn a_regrade_of_one_student_exports_no_zero_for_the_others() {
     regrade.args(RUN.replace("=out", "=appeal").split(' ')).arg("class/al_LATE_11_901_lab.tar.gz");
     ended(regrade, 0);
     assert_eq!(course.scores_in("appeal/canvas.csv"), "Al,11,,31.5");
+
+    // A new run cannot tell that Bo was left out, so it says what it has exported.
+    fs::remove_file(course.0.join("class/bo_12_902_lab.tar.gz")).unwrap();
+    let printed = course.run(&RUN.replace("=out", "=new"), 0);
+    expect(&printed, "canvas.csv: zeros exported for missing work: 1");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn the_term_follows_a_choice_that_its_grading_run_made_later() {
+    let course = course("platform-later-choice", "seeds = 1");
+    let run = |options: &str| course.run(&format!("{RUN}{options}"), 0);
+    let term = || course.run_term(&["--policy=term.toml"], 0);
+    course.write("term.toml", "seeds = 1\n[assignments.lab]\nlabs = [3, 4]");
+    run("");
+    term();
+
+    course.export_from_canvas(35, ["35.00", "0.00"]);
+    course.hand_in("al_LATE_11_901_lab", FAIL);
+    run(" --keep-grade=Al");
+    term();
+    course.expect_in("term/term.csv", "\nAl,al,35,35,");
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,0");
 }
 
 #[test]

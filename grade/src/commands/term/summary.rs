@@ -10,7 +10,7 @@ use super::entry::{Entry, Note};
 use super::gradings::Graded;
 use crate::class::grade::rounded;
 use crate::class::note::Note as OfRun;
-use crate::class::sheet::CAPPED;
+use crate::class::sheet::{CAPPED, Export, ZEROS};
 use crate::policy::course::Assignment;
 use crate::policy::time::Time;
 
@@ -98,7 +98,15 @@ impl Term {
             for warning in grading.obstacle().into_iter().chain(other_deadline(grading, *due)) {
                 writeln!(text, "{name}: {warning}")?;
             }
-            if let Some(capped) = self.export(n).map(|it| it.2.capped).filter(|it| !it.is_empty()) {
+            let Some((_, _, Export { capped, .. })) = self.export(n) else { continue };
+            let is_zero = |it: &&Entry| {
+                it.notes.contains(&nothing) && it.member.is_some() && it.score == Some(0.0)
+            };
+            let zeros = self.accounts.iter().map(|it| &it.entries[n]).filter(is_zero).count();
+            if zeros > 0 {
+                writeln!(text, "{name}: {ZEROS}: {zeros}")?;
+            }
+            if !capped.is_empty() {
                 writeln!(text, "{name}: {CAPPED} ({}): {}", capped.len(), capped.join("; "))?;
             }
         }
