@@ -52,6 +52,8 @@ impl<T: 'static> Fiber<T> {
     #[inline]
     fn advance(&mut self, signal: Signal) -> CoroutineResult<Step, T> {
         let (yielder, lowest) = (YIELDER.get(), overflow::LOWEST.replace(self.stack.start));
+        #[cfg(windows)]
+        grow_stack();
         let result = self.coroutine.resume(signal);
         YIELDER.set(yielder);
         overflow::LOWEST.set(lowest);
@@ -147,6 +149,8 @@ pub(crate) fn run_nested<T: 'static>(
 #[inline]
 #[expect(unsafe_code, reason = "the yielder outlives every call made from inside its fiber")]
 pub(crate) fn suspend(step: Step) -> Option<Signal> {
+    #[cfg(windows)]
+    grow_stack();
     let yielder = YIELDER.get();
     // SAFETY: `YIELDER` is set when a fiber starts, and again below each time it resumes. `Fiber::resume`
     // restores it as soon as the fiber stops running. So if it is not null, it points to the yielder of the
@@ -155,6 +159,14 @@ pub(crate) fn suspend(step: Step) -> Option<Signal> {
     let signal = unsafe { yielder.as_ref() }?.suspend(step);
     YIELDER.set(yielder);
     Some(signal)
+}
+
+/// Touches the stack that a switch is about to use. corosensei saves the stack's limit first, so if the switch itself
+/// grew the stack, it would restore an outdated limit. An unwind from beyond that limit ends the process.
+#[cfg(windows)]
+#[inline(never)]
+fn grow_stack() {
+    std::hint::black_box(&mut [0_u8; 256]);
 }
 
 pub(crate) fn is_running() -> bool {
