@@ -165,8 +165,11 @@ pub(crate) fn suspend(step: Step) -> Option<Signal> {
 /// grew the stack, it would restore an outdated limit. An unwind from beyond that limit ends the process.
 #[cfg(windows)]
 #[inline(never)]
-fn grow_stack() {
-    std::hint::black_box(&mut [0_u8; 256]);
+pub(super) fn grow_stack() {
+    // Enough for the switch's own frames in an unoptimized build, and less than a page, so that one store suffices.
+    let mut room = [const { mem::MaybeUninit::<u8>::uninit() }; 2048];
+    room[0].write(0);
+    std::hint::black_box(&mut room);
 }
 
 pub(crate) fn is_running() -> bool {

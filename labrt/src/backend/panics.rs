@@ -57,6 +57,8 @@ static SPARE: Mutex<Vec<Token>> = Mutex::new(Vec::new());
 pub(crate) fn take() -> usize {
     let mut unwinds = 0;
     while thread::panicking() {
+        #[cfg(windows)]
+        super::coroutine::grow_stack();
         let spare = SPARE.lock().pop();
         spare.unwrap_or_else(Token::foreign).0.resume(());
         unwinds += 1;
