@@ -71,6 +71,9 @@ impl Sheet {
         sheet.recall(file)?;
         settled.extend(conflicts.into_iter().map(|(student, it)| (self.id(student), it.clone())));
         settled.retain(|id, conflict| conflict.keeps.is_some() || self.settled.contains_key(id));
+        settled.retain(|id, it| {
+            self.inherited.get(id) != Some(&Conflict { points: None, ..it.clone() })
+        });
         let Sheet { exported: scores, has_stale_roster, .. } = sheet;
         let version = if settled.is_empty() { 1 } else { VERSION };
         let stored = Stored { version, scores, has_stale_roster, settled };

@@ -70,6 +70,9 @@ pub(crate) struct Sheet {
     /// The conflicts that staff have settled earlier, even if the choice has since lapsed, by the platform's id for the student.
     #[serde(skip)]
     pub(crate) settled: BTreeMap<String, Conflict>,
+    /// Those of `settled` that are in a grading run's record. A term does not copy them, since the run may change them.
+    #[serde(skip)]
+    pub(crate) inherited: BTreeMap<String, Conflict>,
     /// What staff have chosen on the command line.
     #[serde(skip)]
     pub(crate) choices: Choices,

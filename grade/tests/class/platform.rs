@@ -176,10 +176,21 @@ fn the_term_follows_a_choice_that_its_grading_run_made_later() {
 
     course.export_from_canvas(35, ["35.00", "0.00"]);
     course.hand_in("al_LATE_11_901_lab", FAIL);
-    run(" --keep-grade=Al");
+    // Staff may change their minds before they upload.
+    for _ in 0..2 {
+        run(" --keep-grade=Al");
+        term();
+        course.expect_in("term/term.csv", "\nAl,al,35,35,");
+        assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,0");
+
+        run(" --replace-grade=Al");
+        term();
+        assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,0 Bo,12,,0");
+    }
+
+    course.run_term(&["--policy=term.toml", "--keep-grade=lab=Al"], 0);
     term();
     course.expect_in("term/term.csv", "\nAl,al,35,35,");
-    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,0");
 }
 
 #[test]

@@ -101,6 +101,7 @@ pub(super) fn assign(
             sheet.choose(options.choices.within(&assignment.name))?;
             // A grading run that was not made for an assignment may have exported its own scores.
             sheet.recall(&folder.join(&sheet.file))?;
+            sheet.inherited = sheet.settled.clone();
             out.map_or(Ok(()), |out| sheet.recall(&out.join(export_name(assignment, sheet))))?;
             graded.roster_error = sheet.refresh(&tables, &options.roster, &mut graded.book).err();
         }

@@ -99,9 +99,7 @@ impl Term {
                 writeln!(text, "{name}: {warning}")?;
             }
             let Some((_, _, Export { capped, .. })) = self.export(n) else { continue };
-            let is_zero = |it: &&Entry| {
-                it.notes.contains(&nothing) && it.member.is_some() && it.score == Some(0.0)
-            };
+            let is_zero = |it: &&Entry| it.notes.contains(&nothing) && it.member.is_some();
             let zeros = self.accounts.iter().map(|it| &it.entries[n]).filter(is_zero).count();
             if zeros > 0 {
                 writeln!(text, "{name}: {ZEROS}: {zeros}")?;
