@@ -79,7 +79,7 @@ pub fn name_heir(heir: Weak<dyn Heir>) {
     if mode() == Mode::Real {
         return real::name_heir(heir);
     }
-    kernel::with(|kernel| kernel.current_mut().map(|task| task.heir = Some(heir)));
+    kernel::try_with(|kernel| kernel.current_mut().map(|task| task.heir = Some(heir)));
 }
 
 pub(crate) fn release(heir: Option<Weak<dyn Heir>>) {

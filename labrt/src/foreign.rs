@@ -6,8 +6,7 @@
 //! systems, without `/proc`, or with the threads backend.
 //!
 //! A thread whose run is unknown is called a *stray*. [`tracing_strays`] identifies the run by repeating the suspected
-//! runs one at a time. Until then, the stray can use locks as if it were outside a run, but most other labrt calls
-//! panic.
+//! runs one at a time. Until then, the stray works as if it were [outside a run](crate::outside).
 
 use std::cell::{Cell, OnceCell};
 use std::fs;
@@ -52,6 +51,13 @@ thread_local! {
     pub(crate) static IS_TRACED: Cell<bool> = const { Cell::new(false) };
     /// `true` while this thread is repeating a run in isolation, to find out whether that run starts a foreign thread.
     static REPEATS: Cell<bool> = const { Cell::new(false) };
+    /// The run that started this thread, if it is known.
+    static RUN: OnceCell<Option<String>> = const { OnceCell::new() };
+}
+
+/// Records that this thread, which has just started, was not started from inside a run.
+pub(crate) fn exempt_this_thread() {
+    RUN.with(|run| drop(run.set(None)));
 }
 
 /// Calls `play` to perform a run. If a stray thread appears during the run, calls `play` again in isolation.
@@ -159,17 +165,16 @@ impl Drop for Registered {
 #[cold]
 #[track_caller]
 pub(crate) fn end_this_thread() {
-    thread_local! {
-        /// The run that started this thread, if it is known.
-        static RUN: OnceCell<Option<String>> = const { OnceCell::new() };
-    }
     // Ignore threads that were explicitly named through std. (A name inherited from the parent does not count.) This
     // exempts the run's own thread, whose final destructors may still use locks.
     if std::thread::current().name().is_some() {
         return;
     }
     let caller = Location::caller();
-    let Some(run) = RUN.with(|run| run.get_or_init(run_of_this_thread).clone()) else { return };
+    // `RUN` is gone if the caller is the destructor of another thread-local.
+    let Ok(Some(run)) = RUN.try_with(|run| run.get_or_init(run_of_this_thread).clone()) else {
+        return;
+    };
     // A run that is missing from `RUNS` has already ended, so there is nothing to fail.
     if let Some((_, run)) = RUNS.lock().iter().find(|(name, _)| *name == run) {
         run.foreign_call.lock().get_or_insert_with(|| {

@@ -1,7 +1,7 @@
 //! Threads, time, locks and channels that run as one deterministic simulation.
 //!
-//! Lab code (the code that students write) uses this crate in place of `std::thread`, `std::time` and std's locks
-//! and channels. A simulated thread is called a *task*, and a simulated machine a *node*. Only one task runs at a
+//! Lab code (the code that students write) reaches this crate under the names `std`, `parking_lot`, `crossbeam_channel`
+//! and `rand`. A simulated thread is called a *task*, and a simulated machine a *node*. Only one task runs at a
 //! time, and a *seed* determines every scheduling decision and random number, so rerunning with the same seed
 //! reproduces a failure exactly. Time is virtual: when all tasks are blocked, the clock jumps to the next timer.
 //!
@@ -39,18 +39,17 @@
 //! assert!(outcome.result.unwrap_err().message.contains("no task can ever run again"));
 //! ```
 //!
-//! Locks and hash maps work anywhere. Most other functions panic unless they are called during a *run*, that is,
-//! inside [`sim::run`]. The lab tests start a run for you. In your own unit tests, use [`simulate`].
+//! A *run* is a call to [`sim::run`]. The lab tests start one for you, and in your own tests [`simulate`] does. Outside a
+//! run, threads, time, locks, channels and random numbers are real.
 //!
 //! # Modules
 //!
-//! Lab code uses these modules, which provide the most useful parts of familiar APIs. In a solution, the crates
-//! `parking_lot`, `crossbeam_channel` and `rand` re-export [`sync`], [`channel`] and [`rand`].
+//! These modules provide familiar APIs. In a solution, the crates `std`, `parking_lot`, `crossbeam_channel` and `rand`
+//! are built on them.
 //!
 //! - [`thread`] and [`time`] follow `std`, and add a Go-style [`time::Timer`].
 //! - [`sync`] provides locks and condition variables, and follows `parking_lot`.
 //! - [`channel`] follows `crossbeam_channel`, including [`channel::select!`].
-//! - [`ext`] adds a few less common methods to their types.
 //! - [`rand`] provides a seeded random number generator for each node, and named random streams.
 //! - [`collections`] provides std's hash maps and sets with a deterministic iteration order. Create them with
 //!   `HashMap::default()`.
@@ -104,7 +103,6 @@ pub mod debugger;
 #[doc(hidden)]
 pub mod dying;
 pub mod event;
-pub mod ext;
 mod foreign;
 #[doc(hidden)]
 pub mod foreign_locks;
@@ -121,6 +119,7 @@ pub mod node;
 mod observe;
 pub mod oneshot;
 mod outcome;
+mod outside;
 #[doc(hidden)]
 pub mod place;
 #[doc(hidden)]

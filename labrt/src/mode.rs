@@ -29,6 +29,12 @@ pub(crate) fn mode() -> Mode {
     MODE.try_with(Cell::get).unwrap_or(Mode::Outside)
 }
 
+/// Returns `true` if this thread waits in real time: it is on the real engine, or [outside any run](crate::outside).
+#[inline]
+pub(crate) fn is_real_time() -> bool {
+    matches!(mode(), Mode::Real | Mode::Outside)
+}
+
 pub(crate) fn set_mode(mode: Mode) {
     MODE.set(mode);
 }

@@ -16,7 +16,7 @@ use crate::mode::{Mode, act, ask, mode};
 use crate::real;
 use crate::sim::TaskInfo;
 use crate::task;
-use crate::thread::{JoinHandle, spawn_on};
+use crate::thread::{Builder, JoinHandle, spawn_on};
 
 /// A handle to one incarnation of a node.
 ///
@@ -137,7 +137,7 @@ impl Node {
         &self,
         f: impl FnOnce() -> T + Send + 'static,
     ) -> JoinHandle<T> {
-        spawn_on(self.id, None, Location::caller(), f)
+        spawn_on(Some(self.id), Builder::new(), Location::caller(), f)
     }
 
     /// Spawns a detached task on the node. Does nothing if the node is dead.
@@ -149,7 +149,7 @@ impl Node {
         at: &'static Location<'static>,
         f: impl FnOnce() + Send + 'static,
     ) {
-        task::spawn_detached(self.id, Some(name), at, Box::new(f));
+        task::spawn_detached(self.id, Builder::named(name), at, Box::new(f));
     }
 
     /// Runs `f` on behalf of the node: `f` uses the node's clock and randomness, and tasks that it spawns

@@ -27,7 +27,7 @@ pub fn is_in(place: &Location<'_>, part: &str) -> bool {
 /// The part of the project that a source file belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Owner {
-    /// `labrt` or `labrpc`.
+    /// `labrt`, its `std`, or `labrpc`.
     Simulator,
     /// A crate that tests a solution: most of those in `harness`, and the labs' testers.
     Harness,
@@ -42,7 +42,7 @@ pub fn owner(path: &str) -> Owner {
     let mut parents = ("", "");
     for name in path.split(['/', '\\']) {
         match (parents, name) {
-            ((_, "labrt" | "labrpc"), "src") => return Owner::Simulator,
+            ((_, "labrt" | "labrpc") | ("labrt", "std"), "src") => return Owner::Simulator,
             (("harness", "linearize" | "timeline") | ("shardkv" | "raftext", "check"), "src") => {
                 return Owner::Harness;
             }
@@ -95,6 +95,7 @@ mod tests {
     fn only_the_projects_own_crates_have_an_owner() {
         for (path, expected) in [
             ("labrt/src/time.rs:12", Owner::Simulator),
+            ("labrt/std/src/mpsc.rs", Owner::Simulator),
             (r"C:\raftlab\labrpc\src\end.rs", Owner::Simulator),
             ("/raftlab/harness/labworld/src/group/mod.rs", Owner::Harness),
             (r"harness\linearize\src\check.rs", Owner::Harness),

@@ -28,7 +28,7 @@ use rand::{Fill, Rng as _, TryRng};
 pub use rand::{RngExt, SeedableRng, distr, prelude, rngs, seq};
 
 use crate::kernel;
-use crate::mode::{Mode, ask, mode};
+use crate::mode::{ask, is_real_time};
 use crate::observe;
 use crate::real;
 
@@ -134,7 +134,7 @@ pub fn seed() -> u64 {
 /// Returns the random number generator for lab code.
 ///
 /// The generator is a handle to the calling node's random stream. A node gets a new stream each time it restarts.
-/// Creating the handle does not advance the stream.
+/// Creating the handle does not advance the stream. Outside a run, the numbers differ in every process.
 pub fn rng() -> NodeRng {
     NodeRng { _private: () }
 }
@@ -218,7 +218,7 @@ impl TryRng for NodeRng {
 
 fn with_node_rng<R>(draw: impl FnOnce(&mut Rng) -> R) -> R {
     observe::abort_if_observing();
-    if mode() == Mode::Real {
+    if is_real_time() {
         return real::with_node_rng(draw);
     }
     kernel::with(|kernel| draw(kernel.node_rng()))

@@ -10,6 +10,7 @@ use crate::debugger;
 use crate::kernel::{self, EventFn, Kernel, Kill, MAIN_NODE, Runnable, State};
 use crate::node::Node;
 use crate::sim::FailureKind;
+use crate::thread::Builder;
 use crate::{dying, task};
 
 /// The driver of a simulation. It owns each task's fiber (the coroutine or thread that executes the task), indexed by
@@ -28,7 +29,7 @@ impl Scheduler {
     ) -> Box<Kernel> {
         let fibers = Fibers::new(kernel.config.backend, kernel.config.stack_size);
         kernel::install(Box::new(kernel));
-        task::spawn_detached(MAIN_NODE, Some("main".into()), started_at, main);
+        task::spawn_detached(MAIN_NODE, Builder::named("main".into()), started_at, main);
         let mut scheduler = Scheduler { tasks: Vec::new(), fibers };
         scheduler.run_until_main_returns();
         scheduler.tear_down();
@@ -84,7 +85,12 @@ impl Scheduler {
         let step = fiber.map_or(Step::Finished, |fiber| fiber.resume(signal));
         if step != Step::Suspended {
             match self.tasks[slot as usize].take() {
-                Some(fiber) if step == Step::Finished => self.fibers.recycle(fiber),
+                Some(fiber) if step == Step::Finished => {
+                    // A larger stack must not pass to a later task, and hide its overflow.
+                    if kernel::with(|kernel| kernel.task(slot).stack_size.is_none()) {
+                        self.fibers.recycle(fiber);
+                    }
+                }
                 Some(fiber) => abandon(fiber, slot),
                 None => {}
             }
@@ -98,8 +104,15 @@ impl Scheduler {
         if self.tasks.len() <= slot as usize {
             self.tasks.resize_with(slot as usize + 1, || None);
         }
-        let job = kernel::with(|kernel| kernel.task_mut(slot).job.take());
-        match self.fibers.start(job.expect("a task has a job until it starts, then a fiber")) {
+        let (job, backend, stack_size) = kernel::with(|kernel| {
+            (kernel.task_mut(slot).job.take(), kernel.config.backend, kernel.task(slot).stack_size)
+        });
+        let job = job.expect("a task has a job until it starts, then a fiber");
+        let started = match stack_size {
+            Some(size) => Fibers::new(backend, size).start(job),
+            None => self.fibers.start(job),
+        };
+        match started {
             Ok(fiber) => Some(self.tasks[slot as usize].insert(fiber)),
             Err((problem, job)) => {
                 kernel::with(|kernel| {

@@ -6,7 +6,6 @@
 
 use std::any::Any;
 use std::panic::{self, AssertUnwindSafe, Location};
-use std::sync::Arc;
 use std::thread;
 
 use crate::backend::{self, Job, Signal};
@@ -14,11 +13,12 @@ use crate::dying;
 use crate::gap;
 use crate::guard::IN_SOLUTION;
 use crate::kernel::{self, Interruption, Kernel, Key, Kill, NodeId, State};
-use crate::mode::{Mode, mode};
+use crate::mode::{Mode, is_real_time, mode};
 use crate::node::Killed;
 use crate::observe::{self, ObserveError};
 use crate::real;
 use crate::stall::{self, StallPlace};
+use crate::thread::Builder;
 use crate::time::Instant;
 
 /// The panic payload of a killed task.
@@ -72,7 +72,7 @@ pub(crate) fn fail_unless_killed(payload: Box<dyn Any + Send>) {
 /// Spawns a detached task. Does nothing if the node is dead, or if the caller is dying.
 pub(crate) fn spawn_detached(
     node: NodeId,
-    name: Option<Arc<str>>,
+    builder: Builder,
     at: &'static Location<'static>,
     job: Job,
 ) {
@@ -81,13 +81,13 @@ pub(crate) fn spawn_detached(
         return dying::refuse(job);
     }
     if mode() == Mode::Real {
-        return real::spawn(node, name, at, job);
+        return real::spawn(node, builder, at, job);
     }
     let (refused, too_many) = kernel::with(|kernel| {
         if !kernel.is_alive(node) {
             return (Some(job), false);
         }
-        (None, !kernel.add_task(node, name, at, job))
+        (None, !kernel.add_task(node, builder, at, job))
     });
     if let Some(job) = refused {
         dying::refuse(job); // destructors must not run while the kernel is borrowed
@@ -177,7 +177,7 @@ pub(crate) fn try_park(
 }
 
 pub(crate) fn yield_now() {
-    if mode() == Mode::Real {
+    if is_real_time() {
         return real::yield_now();
     }
     observe::abort_if_observing();
@@ -211,9 +211,9 @@ pub(crate) fn preemption_point() {
 #[track_caller]
 pub(crate) fn preemption_point_at(place: StallPlace) {
     match mode() {
-        Mode::Real => return real::checkpoint(),
+        Mode::Real | Mode::Outside => return real::checkpoint(),
         Mode::Observing => observe::abort(ObserveError::SideEffect),
-        Mode::Simulated | Mode::Outside => {}
+        Mode::Simulated => {}
     }
     let location = Location::caller();
     if let Some(interruption) = kernel::with(|kernel| kernel.interruption(location)) {

@@ -1,8 +1,10 @@
 //! Tasks (simulated threads), with an API modelled on [`std::thread`].
 //!
 //! A task's stack is 256 KiB by default (see [`Config::stack_size`](crate::sim::Config::stack_size)), an eighth of
-//! what a `std` thread gets. Keep large arrays on the heap, and avoid deep recursion. In a simulation, a stack
-//! overflow aborts the whole process with a message that identifies the task, the run and the seed.
+//! what a `std` thread gets. [`Builder::stack_size`] gives it more. In a simulation, a stack overflow aborts the whole
+//! process with a message that identifies the task, the run and the seed.
+//!
+//! Outside a run, these functions start and use ordinary OS threads.
 
 mod handle;
 mod scope;
@@ -10,15 +12,19 @@ mod scope;
 use std::any::Any;
 use std::fmt;
 use std::io;
+use std::num::NonZero;
 use std::panic::Location;
 use std::sync::Arc;
 
+use crate::backend::Job;
 use crate::dying;
+use crate::foreign;
 use crate::guard::Guarded;
 use crate::kernel::NodeId;
-use crate::mode::ask;
+use crate::mode::{Mode, ask, is_real_time, mode};
 use crate::node::Killed;
 use crate::oneshot;
+use crate::outside::OsThread;
 use crate::real;
 use crate::stall::{self, StallPlace, StallPoints::BothSides};
 use crate::task;
@@ -33,7 +39,7 @@ pub type Result<T> = std::result::Result<T, Box<dyn Any + Send>>;
 
 /// Spawns a new task on the caller's node.
 ///
-/// If the task panics, the whole run fails, even if the task is never joined.
+/// If a task of a run panics, the whole run fails, even if the task is never joined.
 ///
 /// ```
 /// # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -44,65 +50,71 @@ pub type Result<T> = std::result::Result<T, Box<dyn Any + Send>>;
 /// # }).result.unwrap();
 /// ```
 #[track_caller]
-pub fn spawn<T, F>(f: F) -> JoinHandle<T>
+pub fn spawn<F, T>(f: F) -> JoinHandle<T>
 where
     F: FnOnce() -> T + Send + 'static,
     T: Send + 'static,
 {
-    spawn_on(here(), None, Location::caller(), f)
+    spawn_on(here(), Builder::new(), Location::caller(), f)
 }
 
-/// A builder for spawning a named task. The name appears in failure reports.
+/// A builder for spawning a task with a name or a larger stack.
 #[derive(Debug, Default)]
+#[must_use = "a builder does nothing until it spawns"]
 pub struct Builder {
-    name: Option<Arc<str>>,
+    pub(crate) name: Option<Arc<str>>,
+    pub(crate) stack_size: Option<usize>,
 }
 
 impl Builder {
-    /// Creates a builder with no task name set.
+    /// Creates a builder for an unnamed task with the default stack.
     pub fn new() -> Self {
         Builder::default()
     }
 
-    /// Names the task.
-    #[must_use]
+    pub(crate) fn named(name: Arc<str>) -> Self {
+        Builder { name: Some(name), stack_size: None }
+    }
+
+    /// Names the task. The name appears in failure reports.
     pub fn name(self, name: String) -> Self {
-        Builder { name: Some(name.into()) }
+        Builder { name: Some(name.into()), ..self }
+    }
+
+    /// Gives the task a stack of at least `size` bytes.
+    pub fn stack_size(self, size: usize) -> Self {
+        Builder { stack_size: Some(size), ..self }
     }
 
     /// Spawns a task, like [`spawn`].
     ///
     /// # Errors
     ///
-    /// Never fails. It returns a `Result` only to match [`std::thread::Builder::spawn`].
+    /// Never fails. It returns a `Result` only to match `std`.
     #[track_caller]
-    pub fn spawn<T, F>(self, f: F) -> io::Result<JoinHandle<T>>
+    pub fn spawn<F, T>(self, f: F) -> io::Result<JoinHandle<T>>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        Ok(spawn_on(here(), self.name, Location::caller(), f))
+        Ok(spawn_on(here(), self, Location::caller(), f))
     }
 }
 
-impl crate::ext::BuilderExt for Builder {
-    fn spawn_scoped<'scope, T: Send + 'scope>(
-        self,
-        scope: &'scope Scope<'scope, '_>,
-        f: impl FnOnce() -> T + Send + 'scope,
-    ) -> io::Result<ScopedJoinHandle<'scope, T>> {
-        Ok(scope.spawn_named(self.name, f))
-    }
-}
-
+/// Returns the caller's node, or `None` outside a run.
 #[track_caller]
-fn here() -> NodeId {
-    ask(real::current_node, |kernel| kernel.node)
+fn here() -> Option<NodeId> {
+    if mode() == Mode::Outside {
+        foreign::end_this_thread();
+        return None;
+    }
+    Some(ask(real::current_node, |kernel| kernel.node))
 }
 
+/// Spawns a task on `node`, or without one, an OS thread.
 pub(crate) fn spawn_on<T, F>(
-    node: NodeId,
-    name: Option<Arc<str>>,
+    node: Option<NodeId>,
+    builder: Builder,
     at: &'static Location<'static>,
     f: F,
 ) -> JoinHandle<T>
@@ -112,22 +124,45 @@ where
 {
     stall::point(BothSides, StallPlace::Before(at));
     let (send, end) = oneshot::channel();
-    let thread = Thread::new(name.clone());
-    let handle = JoinHandle { end, thread: thread.clone() };
+    let thread = Thread::new(builder.name.clone());
+    let own = thread.clone();
     // If the new task ends early or never starts, `send` is dropped. Dropping it wakes any task that waits in `join`.
     let body = Guarded::of_task(move || {
-        thread.adopt();
+        own.adopt();
         send.close_if_abandoned();
         send.send(before_end(f()));
     });
-    task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
+    let os_thread = start(node, builder, at, Box::new(move || body.run_task()));
+    let handle = JoinHandle { end, thread, os_thread };
     task::preemption_point_at(StallPlace::After(at));
     handle
+}
+
+/// The part of [`spawn_on`] that is compiled once, instead of for every closure.
+fn start(
+    node: Option<NodeId>,
+    builder: Builder,
+    at: &'static Location<'static>,
+    job: Job,
+) -> Option<Arc<OsThread>> {
+    let Some(node) = node else { return Some(OsThread::spawn(builder, job)) };
+    task::spawn_detached(node, builder, at, job);
+    None
 }
 
 fn before_end<T>(result: T) -> T {
     stall::point(BothSides, StallPlace::Other("before it ends"));
     result
+}
+
+/// Returns the number of cores. In a simulation that is always 4, since a run must not depend on the machine.
+///
+/// # Errors
+///
+/// Fails only outside a simulation, as in `std`.
+pub fn available_parallelism() -> io::Result<NonZero<usize>> {
+    const CORES: NonZero<usize> = NonZero::new(4).unwrap();
+    if is_real_time() { std::thread::available_parallelism() } else { Ok(CORES) }
 }
 
 /// Yields to the scheduler.
@@ -146,6 +181,8 @@ pub fn panicking() -> bool {
 pub struct JoinHandle<T> {
     end: oneshot::Receiver<T>,
     thread: Thread,
+    /// Set if this was spawned outside a run.
+    os_thread: Option<Arc<OsThread>>,
 }
 
 impl<T> JoinHandle<T> {
@@ -153,9 +190,13 @@ impl<T> JoinHandle<T> {
     ///
     /// # Errors
     ///
-    /// Returns an error containing [`Killed`] if the task's node was killed before the task finished.
+    /// Returns an error containing [`Killed`] if the task's node was killed before the task finished. Outside a run,
+    /// returns the payload if the thread has panicked.
     #[track_caller]
     pub fn join(self) -> Result<T> {
+        if let Some(os_thread) = &self.os_thread {
+            os_thread.join()?;
+        }
         let end = self.end.wait_for("a task to end");
         end.ok_or_else(|| Box::new(Killed) as _)
     }

@@ -1,7 +1,9 @@
 //! Sleeping, timers and time measurement, modelled on [`std::time`].
 //!
 //! Each node has its own clock, and everything in this module uses the clock of the calling task's node. In a
-//! simulation the clocks run on virtual time, so even a long sleep takes no real time.
+//! simulation the clocks run on virtual time, so even a long sleep takes no real time. Outside a run, time is real.
+
+mod system;
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
@@ -9,11 +11,13 @@ use std::panic::Location;
 
 pub use std::time::Duration;
 
+pub use system::{SystemTime, SystemTimeError, UNIX_EPOCH};
+
 pub use crate::channel::timer::Timer;
 use crate::debugger;
 use crate::dying;
-use crate::kernel::{ORIGIN, to_nanos};
-use crate::mode::{Mode, ask, mode};
+use crate::kernel::{self, ORIGIN, to_nanos};
+use crate::mode::{Mode, ask, is_real_time, mode};
 use crate::real;
 use crate::task::{Woken, park, stop_polling};
 use crate::thread::yield_now;
@@ -33,7 +37,7 @@ pub fn sleep_until(deadline: Instant) {
     if deadline <= Instant::now() {
         return yield_now();
     }
-    if mode() == Mode::Real {
+    if is_real_time() {
         real::wait_until(Some(deadline));
         return dying::stop();
     }
@@ -72,11 +76,12 @@ impl Instant {
     /// Returns the current time, according to the calling node's clock.
     #[track_caller]
     pub fn now() -> Self {
+        if is_real_time() {
+            return Instant { nanos: real::local_now() };
+        }
         let (counts, location) = (mode() == Mode::Simulated, Location::caller());
-        let (nanos, polls) = ask(
-            || (real::local_now(), false),
-            |kernel| (kernel.local_now(), counts && kernel.polls(location)),
-        );
+        let (nanos, polls) =
+            kernel::with(|kernel| (kernel.local_now(), counts && kernel.polls(location)));
         if polls {
             stop_polling(location);
         }

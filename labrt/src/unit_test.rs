@@ -6,7 +6,7 @@ use crate::sim::{self, Config};
 
 /// Runs the body of a unit test in a simulation, and returns its result.
 ///
-/// Use this to test code that spawns tasks, sleeps or reads the clock. The seed comes from `LAB_SEED`, and defaults
+/// The test then runs in virtual time, and its seed decides the schedule. The seed comes from `LAB_SEED`, and defaults
 /// to 1.
 ///
 /// ```

@@ -337,7 +337,7 @@ fn some_mistakes_are_only_noted() {
 
 #[test]
 fn outside_a_simulation() {
-    let panic = catch_unwind(|| time::sleep(Duration::from_secs(1))).expect_err("no clock");
+    let panic = catch_unwind(|| labrt::node::Node::new("S0")).expect_err("no machines");
     let message = panic.downcast_ref::<&str>().expect("it has a message");
     assert!(message.contains("called outside a labrt run"), "{message}");
 }

@@ -11,7 +11,7 @@ pub mod real;
 pub mod test;
 
 pub use labrt::node::exit;
-pub use labrt::{channel, collections, ext, sync, thread, time};
+pub use labrt::{channel, collections, sync, thread, time};
 pub use {labfs as fs, labgob as codec, serde, tracing};
 
 /// RPCs and one-way messages between nodes.

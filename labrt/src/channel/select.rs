@@ -39,8 +39,9 @@ pub struct Select<'a> {
     is_biased: bool,
 }
 
-impl crate::ext::SelectExt for Select<'_> {
-    fn new_biased() -> Self {
+impl Select<'_> {
+    /// Creates an empty list of operations. If several are ready, the one that was added first is selected.
+    pub fn new_biased() -> Self {
         Select { is_biased: true, ..Select::new() }
     }
 }

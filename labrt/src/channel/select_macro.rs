@@ -34,7 +34,7 @@ macro_rules! select {
 #[macro_export]
 macro_rules! select_biased {
     ($($arms:tt)*) => {
-        $crate::__select_parse!(($crate::ext::SelectExt::new_biased()) [] () $($arms)*)
+        $crate::__select_parse!(($crate::channel::Select::new_biased()) [] () $($arms)*)
     };
 }
 

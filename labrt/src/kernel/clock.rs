@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use rand::RngExt as _;
+
 use super::Kernel;
-use super::nodes::NodeId;
+use super::nodes::{NodeId, NodeState};
 use super::timers::EventFn;
+use crate::rand::Stream;
 
 /// Converts a duration to nanoseconds, saturating at 146 years.
 pub(crate) fn to_nanos(duration: Duration) -> u64 {
@@ -76,7 +79,34 @@ impl Clock {
     }
 }
 
+/// The date at which every run starts, in nanoseconds since the Unix epoch: 2027-01-01 at 00:00 UTC.
+const FIRST_DATE: u64 = 1_798_761_600_000_000_000;
+
+/// The dates of two machines differ by less than this at the start of a run, in nanoseconds.
+const DATE_SPREAD: u64 = 1_000_000_000;
+
+impl NodeState {
+    /// Returns the lead with which this new incarnation continues the date of an `earlier` one at virtual time `now`.
+    pub(super) fn lead_after(&self, earlier: &NodeState, now: u64) -> i64 {
+        let gained = earlier.rate.local_at(now).wrapping_sub(self.rate.local_at(now));
+        earlier.date_lead + gained.cast_signed()
+    }
+}
+
 impl Kernel {
+    /// Returns the date on the running task's machine, in nanoseconds since the Unix epoch.
+    pub(crate) fn date(&self) -> u64 {
+        let node = &self.nodes[self.node.0];
+        let stream = Stream::new(self.config.seed, &format!("date/{}", node.name));
+        let offset = stream.fixed_rng().random_range(0..DATE_SPREAD);
+        (FIRST_DATE + offset + (self.local_now() - ORIGIN)).saturating_add_signed(node.date_lead)
+    }
+
+    /// Advances that date by a nanosecond, so that no two readings are equal although computing takes no time.
+    pub(crate) fn tick_date(&mut self) {
+        self.nodes[self.node.0].date_lead += 1;
+    }
+
     /// Returns the time on the clock of the running task's node.
     #[inline(always)]
     pub(crate) fn local_now(&self) -> u64 {

@@ -166,7 +166,7 @@ impl Kernel {
         }
         let (file, line) = (task.spawned_at.file(), task.spawned_at.line());
         let node = &self.nodes[task.node().0].name;
-        let size = self.config.stack_size / 1024;
+        let size = task.stack_size.unwrap_or(self.config.stack_size) / 1024;
         write!(to, " ({node}, spawned at ")?;
         for c in file.chars() {
             write!(to, "{}", if std::path::is_separator(c) { '/' } else { c })?;

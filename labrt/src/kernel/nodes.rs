@@ -19,6 +19,8 @@ pub(crate) struct NodeState {
     pub(super) incarnation: u32,
     pub(super) rng: Rng,
     pub(super) rate: Rate,
+    /// What the machine's date is ahead of its clock, in nanoseconds; see [`Kernel::date`].
+    pub(super) date_lead: i64,
     alive: bool,
     paused: bool,
     /// The virtual time at which the node was last resumed, in nanoseconds, or `None` if it has never been resumed.
@@ -31,6 +33,7 @@ impl NodeState {
     pub(super) fn new(seed: u64, name: Arc<str>, incarnation: u32) -> Self {
         NodeState {
             rng: node_stream(seed, &name, incarnation),
+            date_lead: 0,
             name,
             incarnation,
             rate: Rate::TRUE,
@@ -48,7 +51,9 @@ impl Kernel {
         let earlier = self.nodes.iter().rev().find(|node| *node.name == *name);
         let (name, incarnation) = earlier
             .map_or_else(|| (Arc::from(name), 0), |node| (node.name.clone(), node.incarnation + 1));
-        self.nodes.push(NodeState::new(self.config.seed, name, incarnation));
+        let mut node = NodeState::new(self.config.seed, name, incarnation);
+        node.date_lead = earlier.map_or(0, |earlier| node.lead_after(earlier, self.now));
+        self.nodes.push(node);
         NodeId(self.nodes.len() - 1)
     }
 

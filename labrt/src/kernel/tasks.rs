@@ -10,7 +10,7 @@ use super::{Kernel, Runnable};
 use crate::backend::Job;
 use crate::dying::{Frame, Heir};
 use crate::sim::TaskInfo;
-use crate::thread::Thread;
+use crate::thread::{Builder, Thread};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
@@ -57,6 +57,8 @@ pub(crate) struct Task {
     /// The body of the task, or `None` once the task has started.
     pub(crate) job: Option<Job>,
     pub(crate) name: Option<Arc<str>>,
+    /// The stack size that was requested for the task, if that is more than the run's.
+    pub(crate) stack_size: Option<usize>,
     pub(crate) handle: Option<Thread>,
     pub(crate) heir: Option<Weak<dyn Heir>>,
     pub(crate) spawned_at: &'static Location<'static>,
@@ -104,6 +106,7 @@ impl Task {
             state: State::Free,
             job: None,
             name: None,
+            stack_size: None,
             handle: None,
             heir: None,
             spawned_at,
@@ -152,7 +155,7 @@ impl Kernel {
     pub(crate) fn add_task(
         &mut self,
         node: NodeId,
-        name: Option<Arc<str>>,
+        Builder { name, stack_size }: Builder,
         spawned_at: &'static Location<'static>,
         job: Job,
     ) -> bool {
@@ -167,6 +170,7 @@ impl Kernel {
         let task = &mut self.tasks[slot as usize];
         (task.serial, task.name, task.spawned_at) = (serial, name, spawned_at);
         (task.state, task.job, task.priority) = (State::Ready, Some(job), self.chooser.priority());
+        task.stack_size = stack_size.filter(|&size| size > self.config.stack_size);
         task.scopes.clear();
         task.nodes.clear();
         task.owned = 1;

@@ -1,6 +1,7 @@
 //! The real engine, which implements labrt's API with OS threads and the wall clock.
 //!
-//! Each task is an OS thread, which keeps its [`Context`] in a thread-local variable.
+//! Each task is an OS thread, which keeps its [`Context`] in a thread-local variable. The clock, the random numbers and
+//! the waits also serve threads [outside any run](crate::outside), which have no context.
 
 mod node;
 mod timer;
@@ -22,13 +23,14 @@ use crate::dying::{self, Frame, Heir};
 use crate::hook::Panic;
 use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
 use crate::local::Locals;
-use crate::mode::{Mode, set_mode};
+use crate::mode::{Mode, mode, set_mode};
 use crate::node::Killed;
 use crate::outcome::seconds;
+use crate::outside;
 use crate::rand::Rng;
 use crate::sim::{Config, Failure, FailureKind, Outcome, Summary, TaskInfo};
 use crate::task::{self, Unwinding};
-use crate::thread::Thread;
+use crate::thread::{Builder, Thread};
 
 use node::Node;
 
@@ -139,13 +141,21 @@ pub(crate) fn now() -> u64 {
 }
 
 /// Returns the time on the clock of this task's node, in nanoseconds.
+#[cold]
+#[track_caller]
 pub(crate) fn local_now() -> u64 {
+    if mode() == Mode::Outside {
+        return outside::now();
+    }
     let now = now();
     with(|context| context.node().rate.lock().local_at(now))
 }
 
 /// Returns the wall-clock time at which the clock of this task's node will read `local` nanoseconds.
 pub(crate) fn to_wall(local: u64) -> Instant {
+    if mode() == Mode::Outside {
+        return outside::to_wall(local);
+    }
     with(|context| {
         let since = context.node().rate.lock().true_at(local);
         context.run.started + Duration::from_nanos(since)
@@ -157,6 +167,9 @@ pub(crate) fn seed() -> u64 {
 }
 
 pub(crate) fn with_node_rng<R>(f: impl FnOnce(&mut Rng) -> R) -> R {
+    if mode() == Mode::Outside {
+        return f(&mut outside::rng());
+    }
     let node = with(|context| context.node().clone());
     f(&mut node.rng.lock())
 }
@@ -167,6 +180,7 @@ pub(crate) fn set_tap(tap: Parcel) {
 
 /// Returns the callback installed by `sim::tap_real`, or `None` if there is no callback of type `T`.
 pub(crate) fn tap<T: Clone + 'static>() -> Option<T> {
+    (mode() == Mode::Real).then_some(())?;
     with(|context| context.run.tap.lock().as_ref()?.downcast_ref().cloned())
 }
 
@@ -304,23 +318,24 @@ impl Lineage {
 /// Starts a task. Does nothing if the node is dead.
 pub(crate) fn spawn(
     node: NodeId,
-    name: Option<Arc<str>>,
+    builder: Builder,
     spawned_at: &'static Location<'static>,
     job: Job,
 ) {
-    start(with(|context| context.run.clone()), node, name, spawned_at, job);
+    start(with(|context| context.run.clone()), node, builder, spawned_at, job);
 }
 
 fn start(
     run: Arc<Run>,
     node: NodeId,
-    name: Option<Arc<str>>,
+    Builder { name, stack_size }: Builder,
     spawned_at: &'static Location<'static>,
     job: Job,
 ) {
     let Some(task) = LiveTask::new(&run, node) else { return dying::refuse(job) };
     let serial = run.spawned.fetch_add(1, Relaxed);
-    let (home, stack_size) = (task.home.clone(), run.config.stack_size);
+    let (home, stack_size) =
+        (task.home.clone(), run.config.stack_size.max(stack_size.unwrap_or(0)));
     let (nodes, live) = (vec![home.clone()], Some(task));
     let context = Context {
         run,
@@ -444,7 +459,7 @@ pub(crate) fn run(
         has_returned.store(true, SeqCst);
         home.mark_dead();
     };
-    start(run.clone(), MAIN_NODE, Some("main".into()), started_at, Box::new(job));
+    start(run.clone(), MAIN_NODE, Builder::named("main".into()), started_at, Box::new(job));
 
     // The main node dies when `main` returns, or when a task panics.
     let _disconnected = match run.config.time_limit {

@@ -15,11 +15,17 @@ use crossbeam_channel::{
 use super::node::Never;
 use super::with;
 use crate::dying;
+use crate::foreign;
+use crate::mode::{Mode, mode};
 use crate::task::Unwinding;
 use crate::time::Instant;
 
-/// Unwinds this task if it was killed, and blocks while its node is paused.
+/// Unwinds this task if it was killed, and blocks while its node is paused. Outside a run, unwinds a foreign thread.
+#[track_caller]
 pub(crate) fn checkpoint() {
+    if mode() == Mode::Outside {
+        return foreign::end_this_thread();
+    }
     if dying::is_unwinding() {
         return;
     }
@@ -47,6 +53,9 @@ pub(crate) fn yield_now() {
 /// Returns the channels that disconnect when this task is killed: one for its own node, and one for each node that it
 /// has entered with `Node::run`.
 pub(crate) fn kills() -> Vec<Receiver<Never>> {
+    if mode() == Mode::Outside {
+        return Vec::new();
+    }
     with(|context| context.nodes.iter().map(|node| node.killed.clone()).collect())
 }
 

@@ -1,4 +1,4 @@
-//! A condition variable that works both in a simulation and on the real engine (OS threads and the wall clock).
+//! A condition variable that works both in a simulation and in real time.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -11,9 +11,10 @@ use crossbeam_channel::Sender;
 use super::MutexGuard;
 use super::mutex::Refill;
 use crate::dying;
+use crate::foreign;
 use crate::kernel::{self, Kernel, Key, Kind, Waiting};
 use crate::live::Live;
-use crate::mode::{Mode, mode};
+use crate::mode::{Mode, is_real_time, mode};
 use crate::observe;
 use crate::real::{self, Parcel};
 use crate::stall;
@@ -123,10 +124,20 @@ impl Condvar {
     pub fn wait_while_for<T: ?Sized>(
         &self,
         guard: &mut MutexGuard<'_, T>,
-        mut condition: impl FnMut(&mut T) -> bool,
+        condition: impl FnMut(&mut T) -> bool,
         timeout: Duration,
     ) -> WaitTimeoutResult {
-        let deadline = Instant::now() + timeout;
+        self.wait_while_until(guard, condition, Instant::now() + timeout)
+    }
+
+    /// Waits until `condition` returns `false`, or until `deadline` at the latest.
+    #[track_caller]
+    pub fn wait_while_until<T: ?Sized>(
+        &self,
+        guard: &mut MutexGuard<'_, T>,
+        mut condition: impl FnMut(&mut T) -> bool,
+        deadline: Instant,
+    ) -> WaitTimeoutResult {
         while condition(&mut **guard) {
             if self.wait_to(guard, Some(deadline)).timed_out {
                 return WaitTimeoutResult { timed_out: condition(&mut **guard) };
@@ -138,7 +149,7 @@ impl Condvar {
     /// Wakes one waiting task, chosen by the scheduler. Returns `true` if a task was woken.
     #[track_caller]
     pub fn notify_one(&self) -> bool {
-        if mode() != Mode::Real {
+        if !is_real_time() {
             return self.notify(Kernel::wake_one);
         }
         self.notify_real(1) == 1
@@ -147,7 +158,7 @@ impl Condvar {
     /// Wakes all waiting tasks, and returns how many were woken.
     #[track_caller]
     pub fn notify_all(&self) -> usize {
-        if mode() != Mode::Real {
+        if !is_real_time() {
             return self.notify(Kernel::wake_all);
         }
         self.notify_real(usize::MAX)
@@ -155,7 +166,11 @@ impl Condvar {
 
     /// Wakes at most `limit` tasks in order of arrival, and returns how many were woken. Used only outside a
     /// simulation.
+    #[track_caller]
     fn notify_real(&self, limit: usize) -> usize {
+        if mode() == Mode::Outside {
+            foreign::end_this_thread();
+        }
         let mut waiters = self.waiters.lock();
         let woken = waiters.len().min(limit);
         for waiter in waiters.drain(..woken) {
@@ -198,7 +213,7 @@ impl Condvar {
     ) -> Result<bool, Unwinding> {
         let refill = Refill(guard);
         let guard = &mut *refill.0;
-        let timed_out = if mode() == Mode::Real {
+        let timed_out = if is_real_time() {
             self.wait_real(guard.key(), &mut || guard.unlock_to_wait(), deadline)
         } else {
             observe::abort_if_observing();

@@ -168,8 +168,10 @@ impl<T: ?Sized> Drop for Refill<'_, '_, T> {
     }
 }
 
-impl<T: ?Sized> crate::ext::MutexGuardExt for MutexGuard<'_, T> {
-    fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U {
+impl<T: ?Sized> MutexGuard<'_, T> {
+    /// Releases the lock, calls `f`, and reacquires the lock, even if `f` panics.
+    #[track_caller]
+    pub fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U {
         let refill = Refill(guard);
         drop(MutexGuard { lock: refill.0.lock, inner: refill.0.inner.take() });
         let value = f();

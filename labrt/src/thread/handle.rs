@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::mode::ask;
+use crate::mode::{Mode, ask, mode};
 use crate::sync::{Condvar, Mutex};
-use crate::{local, real};
+use crate::{local, outside, real};
 
 /// A handle to a task.
 #[derive(Clone)]
@@ -47,18 +47,20 @@ impl Thread {
     pub fn name(&self) -> Option<&str> {
         self.0.name.as_deref()
     }
-}
 
-impl crate::ext::ThreadExt for Thread {
-    fn id(&self) -> ThreadId {
+    /// Returns the task's ID.
+    pub fn id(&self) -> ThreadId {
+        // Far above the IDs of any run.
+        static LAST_OUTSIDE: LastId = LastId(AtomicU64::new(1 << 32));
         *self.0.id.get_or_init(|| {
-            let last =
-                local::of_labrt::<LastId>().expect("a task's ID is first read inside its run");
-            ThreadId(last.0.fetch_add(1, Relaxed) + 1)
+            let last = local::of_labrt::<LastId>();
+            ThreadId(last.as_deref().unwrap_or(&LAST_OUTSIDE).0.fetch_add(1, Relaxed) + 1)
         })
     }
 
-    fn unpark(&self) {
+    /// Ends the task's current or next [`park`].
+    #[track_caller]
+    pub fn unpark(&self) {
         *self.0.is_unparked.lock() = true;
         self.0.unparked.notify_one();
     }
@@ -73,6 +75,9 @@ impl fmt::Debug for Thread {
 /// Calls `f` with the running task's handle, if it has one yet, and its name. Returns `None` in an event.
 #[track_caller]
 fn with_own<R>(f: impl Fn(&mut Option<Thread>, &Option<Arc<str>>) -> R) -> Option<R> {
+    if mode() == Mode::Outside {
+        return outside::with_handle(f);
+    }
     ask(
         || Some(real::with_handle(&f)),
         |kernel| kernel.current_mut().map(|task| f(&mut task.handle, &task.name)),
@@ -91,7 +96,7 @@ pub fn current() -> Thread {
     own.unwrap_or_else(|| Thread::new(None))
 }
 
-/// Blocks until the task is [unparked](crate::ext::ThreadExt::unpark). Returns at once if it has been unparked since
+/// Blocks until the task is [unparked](Thread::unpark). Returns at once if it has been unparked since
 /// it last parked.
 #[track_caller]
 pub fn park() {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use labrt::channel::{TryRecvError, bounded, never, select, unbounded};
 use labrt::dying::run_owned;
-use labrt::ext::MutexGuardExt;
 use labrt::guard::Guarded;
 use labrt::node::{Killed, Node};
 use labrt::sim::{Backend, Config, Engine, run};

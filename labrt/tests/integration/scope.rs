@@ -3,7 +3,6 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
 
-use labrt::ext::{BuilderExt, MutexGuardExt};
 use labrt::node::Node;
 use labrt::rand::random_range;
 use labrt::sim::{Backend, Config, Engine, run};

@@ -2,7 +2,6 @@
 
 use std::sync::atomic::Ordering;
 
-use labrt::ext::ThreadExt as _;
 use labrt::time::{self, Duration};
 use labrt::{sim, thread};
 use labworld::note::{Flaw, Note};

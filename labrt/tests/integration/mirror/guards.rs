@@ -4,8 +4,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use super::channel::{Sender, unbounded};
-#[allow(unused_imports, clippy::wildcard_imports, reason = "only labrt has extension traits")]
-use super::ext::*;
 use super::sync::{Condvar, Mutex, MutexGuard};
 use super::thread;
 use crate::MS;

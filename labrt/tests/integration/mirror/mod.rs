@@ -30,9 +30,6 @@ mod original {
     mod selects;
     mod shutdown;
 
-    /// The extension traits' methods are inherent here.
-    mod ext {}
-
     fn check(program: fn()) {
         program();
     }
@@ -42,7 +39,7 @@ mod original {
 mod simulated {
     use labrt::node::Node;
     use labrt::rand::random_range;
-    use labrt::{channel, ext, sync, thread, time};
+    use labrt::{channel, sync, thread, time};
 
     mod clocks;
     mod guards;

@@ -5,8 +5,6 @@ use std::sync::Arc;
 use super::channel::{
     Receiver, RecvError, Select, Sender, after, bounded, never, select, select_biased, unbounded,
 };
-#[allow(unused_imports, clippy::wildcard_imports, reason = "only labrt has extension traits")]
-use super::ext::*;
 use super::thread;
 use super::time::Duration;
 use crate::{LONG, MS};

@@ -4,8 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 use super::channel::{Receiver, Sender, bounded, select, tick, unbounded};
-#[allow(unused_imports, clippy::wildcard_imports, reason = "only labrt has extension traits")]
-use super::ext::*;
 use super::sync::{Condvar, Mutex};
 use super::thread::{self, JoinHandle};
 use crate::{LONG, MS};
