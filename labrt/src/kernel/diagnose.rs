@@ -274,7 +274,8 @@ impl Kernel {
         let edges_from = |waiter, lock, wanted_at| {
             // Only a blocked task can be part of a cycle. Usually the blocker is runnable, and will release the lock.
             let is_stuck = move |other: &Blocker| {
-                other.slot == me || self.task(other.slot).state == State::Parked
+                let task = self.task(other.slot);
+                other.slot == me || task.state == State::Parked && !task.wait.has_deadline
             };
             let blockers = self.blockers(waiter, lock).filter(is_stuck);
             blockers.map(move |blocker| Edge { waiter, lock, wanted_at, blocker })

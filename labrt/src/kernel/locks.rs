@@ -8,11 +8,30 @@ use super::tasks::Waiting;
 use super::{Kernel, Key};
 use crate::place;
 
-/// Whether a task shares a lock with other readers. A mutex is always exclusive.
+/// How a task holds or requests a lock. A mutex is always exclusive.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
     Shared,
+    /// Shared with readers, but not with other tasks that may upgrade.
+    Upgradable,
     Exclusive,
+    /// Only in a request: for `Shared`, by a task that may have it already.
+    Recursive,
+    /// Only in a request: for `Exclusive`, by the task that has `Upgradable`.
+    Upgrade,
+}
+
+impl Access {
+    fn excludes(self, other: Access) -> bool {
+        let reads = |access| matches!(access, Access::Shared | Access::Recursive);
+        let admits_readers = |access| reads(access) || access == Access::Upgradable;
+        !(reads(self) && admits_readers(other) || reads(other) && admits_readers(self))
+    }
+
+    /// Returns `true` if the task must overtake waiting writers, since they may be waiting for it.
+    pub(crate) fn skips_the_queue(self) -> bool {
+        matches!(self, Access::Recursive | Access::Upgrade)
+    }
 }
 
 /// Remembers whether more than one task has acquired a lock. It is stored in the lock itself, because a [`Key`] is an
@@ -60,6 +79,13 @@ pub(super) struct Held {
     pub(super) taken_at: &'static Location<'static>,
 }
 
+impl Held {
+    #[inline(always)]
+    fn is(&self, slot: u32, lock: Key, access: Access) -> bool {
+        (self.slot, self.lock, self.access) == (slot, lock, access)
+    }
+}
+
 /// A task's place in the queue for a `RwLock`. The task keeps its place until it has acquired the lock, even after it
 /// is woken. Otherwise another task could take the lock before the woken task runs.
 pub(super) struct Request {
@@ -96,28 +122,48 @@ impl Kernel {
 
     /// Records that the running task has released a lock. Returns `false` if the task was not known to hold it.
     #[inline]
-    pub(crate) fn release(&mut self, lock: Key) -> bool {
+    pub(crate) fn release(&mut self, lock: Key, access: Access) -> bool {
         let Some(slot) = self.current else { return true };
-        let is_it = |held: &mut Held| (held.slot, held.lock) == (slot, lock);
+        let is_it = |held: &mut Held| held.is(slot, lock, access);
         !self.is_watching_locks() && self.held.pop_if(is_it).is_some()
-            || self.release_any(slot, lock)
+            || self.release_any(slot, lock, access)
     }
 
     /// The slow path of [`release`](Self::release). It is used if locks are released out of order, or if the harness
     /// may interrupt tasks between critical sections.
     #[cold]
-    fn release_any(&mut self, slot: u32, lock: Key) -> bool {
-        let place = self.held.iter().rposition(|held| (held.slot, held.lock) == (slot, lock));
+    fn release_any(&mut self, slot: u32, lock: Key, access: Access) -> bool {
+        let place = self.held.iter().rposition(|held| held.is(slot, lock, access));
         if let Some(place) = place {
             self.task_mut(slot).released = Some(self.held.remove(place).taken_at);
         }
         place.is_some()
     }
 
-    /// Adds the running task to the end of a `RwLock`'s queue. Does nothing for a killed task, which will not wait.
+    /// Records that the running task holds a `RwLock` in another way now, and wakes the tasks that this admits.
+    pub(crate) fn convert(&mut self, lock: Key, from: Access, to: Access) {
+        let Some(slot) = self.current else { return };
+        if let Some(held) = self.held.iter_mut().rfind(|held| held.is(slot, lock, from)) {
+            held.access = to;
+            self.wake_unblocked(lock);
+        }
+    }
+
+    /// Returns `true` if a task other than the running one holds `lock`.
+    pub(crate) fn is_held_by_another(&self, lock: Key) -> bool {
+        self.held.iter().any(|held| held.lock == lock && Some(held.slot) != self.current)
+    }
+
+    /// Returns a number of at least 2³² that no other simulation in this process has.
+    pub(crate) fn run_id(&self) -> u64 {
+        self.several_users
+    }
+
+    /// Adds the running task to a `RwLock`'s queue. Does nothing for a killed task, which will not wait.
     pub(crate) fn join_queue(&mut self, lock: Key, access: Access) {
         if let Some(slot) = self.current.filter(|&slot| self.task(slot).unwind_to.is_none()) {
-            self.requests.push(Request { slot, lock, access });
+            let place = if access.skips_the_queue() { 0 } else { self.requests.len() };
+            self.requests.insert(place, Request { slot, lock, access });
         }
     }
 
@@ -136,8 +182,14 @@ impl Kernel {
     /// Wakes the tasks at the front of a `RwLock`'s queue that can now acquire it: one writer, or several readers.
     pub(crate) fn wake_unblocked(&mut self, lock: Key) {
         let queued = self.requests.iter().filter(|request| request.lock == lock);
-        let slots = queued.map(|request| request.slot);
-        let unblocked: Vec<u32> = slots.take_while(|&slot| !self.is_blocked(slot, lock)).collect();
+        let mut unblocked = Vec::new();
+        for request in queued {
+            if !self.is_blocked(request.slot, lock) {
+                unblocked.push(request.slot);
+            } else if request.access != Access::Upgradable {
+                break; // no later task can pass this one
+            }
+        }
         for slot in unblocked {
             self.wake(self.task(slot).reference(slot), false);
         }
@@ -155,10 +207,11 @@ impl Kernel {
             Some(place) => (&self.requests[..place], self.requests[place].access),
             None => (&[][..], Access::Exclusive),
         };
-        let conflicts = move |other_lock, other_access| {
-            other_lock == lock && (access == Access::Exclusive || other_access == Access::Exclusive)
-        };
-        let holders = self.held.iter().filter(move |held| conflicts(held.lock, held.access));
+        let conflicts = move |other_lock, other| other_lock == lock && access.excludes(other);
+        let is_upgraded =
+            move |held: &Held| access == Access::Upgrade && held.is(slot, lock, Access::Upgradable);
+        let blocks = move |held: &&Held| conflicts(held.lock, held.access) && !is_upgraded(held);
+        let holders = self.held.iter().filter(blocks);
         let queued = ahead.iter().find(|request| conflicts(request.lock, request.access));
         holders
             .map(|held| Blocker { slot: held.slot, taken_at: Some(held.taken_at) })

@@ -161,8 +161,13 @@ impl Kernel {
     }
 
     /// Returns the task that has been parked on `key` for the longest time.
-    pub(super) fn first_waiter(&self, key: Key) -> Option<u32> {
+    pub(crate) fn first_waiter(&self, key: Key) -> Option<u32> {
         self.waits.of(key).next().map(|task| task.slot)
+    }
+
+    /// Returns `true` if the task has been notified and can run, but has not run yet.
+    pub(crate) fn is_about_to_run(&self, slot: u32) -> bool {
+        self.task(slot).notified && !self.is_paused(self.task(slot).node())
     }
 
     pub(super) fn is_waiting(&self, task: TaskRef) -> bool {

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::mem::DropGuard;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -9,7 +10,6 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 
 use super::MutexGuard;
-use super::mutex::Refill;
 use crate::dying;
 use crate::foreign;
 use crate::kernel::{self, Kernel, Key, Kind, Waiting};
@@ -211,23 +211,23 @@ impl Condvar {
         guard: &mut MutexGuard<'_, T>,
         deadline: Option<Instant>,
     ) -> Result<bool, Unwinding> {
-        let refill = Refill(guard);
-        let guard = &mut *refill.0;
+        let mut guard = DropGuard::new(guard, MutexGuard::refill);
+        let mutex = MutexGuard::key(&guard);
         let timed_out = if is_real_time() {
-            self.wait_real(guard.key(), &mut || guard.unlock_to_wait(), deadline)
+            self.wait_real(mutex, &mut || MutexGuard::unlock_to_wait(&mut guard), deadline)
         } else {
             observe::abort_if_observing();
             stall::may_stall(stall::StallPoints::BothSides);
             self.live.note();
             let key = self.key();
-            self.use_with(guard.key(), kernel::with(|kernel| kernel.is_waited_for(key)));
-            guard.unlock_to_wait();
+            self.use_with(mutex, kernel::with(|kernel| kernel.is_waited_for(key)));
+            MutexGuard::unlock_to_wait(&mut guard);
             try_park(Waiting::CONDVAR, &[key], deadline)? != Woken::Notified
         };
         if timed_out && dying::must_stop() {
             return Err(Unwinding);
         }
-        guard.relock();
+        MutexGuard::relock(&mut guard);
         Ok(timed_out)
     }
 

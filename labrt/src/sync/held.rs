@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::debugger;
 use crate::dying;
-use crate::foreign;
 use crate::gap;
 use crate::kernel::{self, Access, Interruption, Key, Users};
 use crate::mode::{Mode, mode};
@@ -14,7 +13,22 @@ use crate::place::file_line;
 use crate::real;
 use crate::sim::FailureKind;
 use crate::stall;
-use crate::task::{self, park};
+use crate::task::{self, Woken, park};
+use crate::time::Instant;
+
+/// What reports say that a task waits for.
+pub(super) const MUTEX: &str = "a mutex";
+
+/// Why a wait with [`Limit::Never`] always returns a guard.
+pub(super) const ENDLESS: &str = "a wait without a limit does not time out";
+
+/// When a task gives up waiting for a lock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Limit {
+    Now,
+    Until(Instant),
+    Never,
+}
 
 /// Acquires a mutex in any [`Mode`]. `try_take` does not block; `try_take_for` blocks for at most the given time.
 ///
@@ -39,7 +53,7 @@ pub(super) fn acquire<G>(
             return guard;
         }
     }
-    wait(lock, users, what, interruption, try_take, try_take_for)
+    wait(lock, users, (what, Limit::Never), interruption, try_take, try_take_for).expect(ENDLESS)
 }
 
 /// The fast path of `acquire`: records that the running task has acquired a free mutex. If the task must be interrupted
@@ -59,28 +73,30 @@ fn hold_unless_interrupted(lock: Key, users: &Users) -> Option<Interruption> {
 /// The slow path of [`acquire`]. `interruption` is what the fast path has decided on, if it got that far.
 #[inline(never)]
 #[track_caller]
-fn wait<G>(
+pub(super) fn wait<G>(
     lock: Key,
     users: &Users,
-    what: &'static str,
+    (what, limit): (&'static str, Limit),
     interruption: Option<Interruption>,
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
-) -> G {
+) -> Option<G> {
     match mode() {
         Mode::Simulated if let Some(interruption) = interruption => {
             task::interrupt(interruption, stall::StallPlace::Before(Location::caller()));
         }
         Mode::Simulated => task::preemption_point(),
-        Mode::Observing => return observed(try_take()),
-        Mode::Real | Mode::Outside => return block_thread(try_take_for),
+        Mode::Observing => return Some(observed(try_take())),
+        Mode::Real | Mode::Outside => return block_thread(limit, try_take_for),
     }
     loop {
         if let Some(guard) = try_take() {
             note(lock, users, Access::Exclusive);
-            return guard;
+            return Some(guard);
         }
-        wait_for(lock, what);
+        if !wait_within(lock, what, limit) {
+            return stall::after(None);
+        }
     }
 }
 
@@ -90,19 +106,24 @@ pub(super) fn observed<G>(guard: Option<G>) -> G {
     guard.unwrap_or_else(|| observe::abort(observe::ObserveError::Unavailable))
 }
 
-/// Blocks the OS thread until it acquires a lock. Used on the real engine and outside a run.
+/// Blocks the OS thread until it acquires a lock or reaches the limit. Used on the real engine and outside a run.
 #[track_caller]
-pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G {
+pub(super) fn block_thread<G>(
+    limit: Limit,
+    try_take_for: impl Fn(Duration) -> Option<G>,
+) -> Option<G> {
     // Wait with a timeout and retry, because a killed task must stop waiting even if the lock is never released. The
     // timeout grows with each retry. Otherwise, on a busy machine, many waiters could starve the lock's holder of CPU.
     let mut pause = Duration::from_millis(20);
     loop {
-        if mode() == Mode::Real {
-            real::checkpoint();
-        } else {
-            foreign::end_this_thread();
-        }
-        if let Some(guard) = try_take_for(pause) {
+        real::checkpoint();
+        let left = match limit {
+            Limit::Now => Duration::ZERO,
+            Limit::Until(deadline) => deadline - Instant::now(),
+            Limit::Never => Duration::MAX,
+        };
+        let guard = try_take_for(pause.min(left));
+        if guard.is_some() || left <= pause {
             return guard;
         }
         if pause >= real::ABANDONED_AFTER {
@@ -112,10 +133,35 @@ pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G
     }
 }
 
+/// Suspends the running task until it should try the lock again. Returns `false` if it must give up instead.
+#[track_caller]
+pub(super) fn wait_within(lock: Key, what: &'static str, limit: Limit) -> bool {
+    match limit {
+        Limit::Now => false,
+        Limit::Until(deadline) => {
+            let may_retry =
+                Instant::now() < deadline && park(what, &[lock], Some(deadline)) != Woken::Refused;
+            if !may_retry {
+                dying::stop();
+            }
+            may_retry
+        }
+        Limit::Never => {
+            wait_for(lock, what);
+            true
+        }
+    }
+}
+
+/// Returns `true` if the caller must take a lock without waiting, or not at all.
+pub(super) fn must_not_wait() -> bool {
+    dying::is_dying() || task::is_killed() || mode() == Mode::Observing
+}
+
 /// Suspends the running task until it should try the lock again, or fails the run if that would deadlock.
 #[cold]
 #[track_caller]
-pub(super) fn wait_for(lock: Key, what: &'static str) {
+fn wait_for(lock: Key, what: &'static str) {
     let location = Location::caller();
     if dying::is_dying() {
         if !dying::await_other_victims() {
@@ -142,28 +188,83 @@ pub(super) fn note(lock: Key, users: &Users, access: Access) {
     debugger::point();
 }
 
-/// Records that a mutex was released, and wakes a waiting task, which may run before this returns.
-#[inline]
-pub(super) fn released(lock: Key) {
-    if mode() == Mode::Simulated
-        && let Some(interruption) = release(lock)
-    {
-        interrupt_after_unlock(interruption, lock);
+/// How to tell the kernel that a lock was released, and whom to wake.
+#[derive(Clone, Copy)]
+pub(super) enum Release {
+    Mutex,
+    FairMutex,
+    RwLock(Access),
+}
+
+impl Release {
+    pub(super) fn fairly(self) -> Release {
+        // A simulated `RwLock` is always fair.
+        if let Release::Mutex = self { Release::FairMutex } else { self }
+    }
+
+    /// Records that the real lock has been released. Other tasks may run before this returns.
+    #[inline(always)]
+    pub(super) fn run(self, lock: Key) {
+        if mode() != Mode::Simulated {
+            return;
+        }
+        let interruption = match self {
+            Release::Mutex => release(lock),
+            Release::FairMutex => release_fairly(lock),
+            Release::RwLock(access) => release_rwlock(lock, access),
+        };
+        if let Some(interruption) = interruption {
+            interrupt_after_unlock(interruption, lock);
+        }
     }
 }
 
-/// Like [`released`], but never yields. Returns the reason to interrupt the running task, if there is one.
+/// Runs a [`Release`] when it is dropped.
+pub(super) struct Released(pub(super) Release, pub(super) Key);
+
+impl Drop for Released {
+    fn drop(&mut self) {
+        self.0.run(self.1);
+    }
+}
+
+/// Records that a mutex was released, and wakes a waiting task. Never yields, but returns the reason to interrupt the
+/// running task, if there is one.
 pub(super) fn release(lock: Key) -> Option<Interruption> {
     kernel::with(|kernel| {
-        // A guard that `MutexGuard::refill` has filled must not affect the run.
-        kernel.release(lock).then_some(())?;
+        // A guard that `refill` has filled must not affect the run.
+        kernel.release(lock, Access::Exclusive).then_some(())?;
         kernel.wake_one(lock);
         kernel.preemption_or_gap()
     })
 }
 
+/// Like [`release`], but wakes the task that has waited longest, and yields until that task has run.
+fn release_fairly(lock: Key) -> Option<Interruption> {
+    let Some(waiter) = kernel::with(|kernel| kernel.first_waiter(lock)) else {
+        return release(lock);
+    };
+    kernel::with(|kernel| {
+        kernel.release(lock, Access::Exclusive).then_some(())?;
+        kernel.wake(kernel.task(waiter).reference(waiter), false);
+        kernel.current
+    })?;
+    while !dying::is_unwinding() && kernel::with(|kernel| kernel.is_about_to_run(waiter)) {
+        task::yield_now();
+    }
+    kernel::with(kernel::Kernel::preemption_or_gap)
+}
+
+fn release_rwlock(lock: Key, access: Access) -> Option<Interruption> {
+    kernel::with(|kernel| {
+        kernel.release(lock, access).then_some(())?;
+        kernel.wake_unblocked(lock);
+        kernel.preemption_or_gap()
+    })
+}
+
 #[inline(never)]
-pub(super) fn interrupt_after_unlock(interruption: Interruption, lock: Key) {
+fn interrupt_after_unlock(interruption: Interruption, lock: Key) {
     match interruption {
         Interruption::Preempted => task::preempt(),
         Interruption::Stall(micros) => stall::offer(micros, None, Some(lock)),

@@ -7,8 +7,15 @@ pub use std::sync::{
     Weak, atomic,
 };
 
-pub use crate::locks::{Condvar, Mutex, MutexGuard};
-pub use labrt::sync::WaitTimeoutResult;
+pub use barrier::{Barrier, BarrierWaitResult};
+pub use condvar::{Condvar, WaitTimeoutResult};
+pub use labrt::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard};
+pub use locks::{Mutex, RwLock};
 
+mod barrier;
+#[expect(clippy::missing_errors_doc, reason = "no lock is ever poisoned")]
+mod condvar;
+#[expect(clippy::missing_errors_doc, reason = "no lock is ever poisoned")]
+mod locks;
 #[path = "mpsc.rs"]
 pub mod mpsc;

@@ -2,12 +2,15 @@
 
 mod channel_model;
 mod channels;
+mod dates;
 mod destructors;
 mod forbidden;
 mod guard;
 mod hash_order;
+mod lock_guards;
 mod mirror;
 mod nodes;
+mod outside;
 mod process;
 mod rwlock;
 mod scope;

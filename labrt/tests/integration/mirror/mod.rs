@@ -23,12 +23,14 @@ macro_rules! programs {
 mod original {
     use std::{thread, time};
 
-    use {crossbeam_channel as channel, parking_lot as sync};
+    use {crossbeam_channel as channel, parking_lot as sync, std as library};
 
     mod clocks;
     mod guards;
+    mod locks;
     mod selects;
     mod shutdown;
+    mod standard;
 
     fn check(program: fn()) {
         program();
@@ -40,11 +42,14 @@ mod simulated {
     use labrt::node::Node;
     use labrt::rand::random_range;
     use labrt::{channel, sync, thread, time};
+    use labrt_std as library;
 
     mod clocks;
     mod guards;
+    mod locks;
     mod selects;
     mod shutdown;
+    mod standard;
 
     fn check(program: fn()) {
         crate::on_both_engines(program);

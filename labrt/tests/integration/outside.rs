@@ -1,0 +1,84 @@
+//! Outside a run, as in a plain `#[test]`, threads and time are real. The programs in `mirror` run there too.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use labrt::sim::{self, Backend, Config, FailureKind, run};
+use labrt::sync::{Condvar, Mutex};
+use labrt::thread;
+use labrt::time::{Instant, SystemTime, sleep};
+
+use crate::MS;
+
+#[test]
+fn time_is_real_while_another_test_simulates() {
+    for backend in [Backend::Coroutines, Backend::Threads] {
+        let (send_started, started) = std::sync::mpsc::channel();
+        let (send_done, done) = std::sync::mpsc::channel::<()>();
+        let simulation = std::thread::spawn(move || {
+            run(Config { backend, ..Config::default() }, move || {
+                send_started.send(()).unwrap();
+                done.recv().unwrap_err();
+                sim::elapsed()
+            })
+        });
+        started.recv().unwrap();
+        let (real, began) = (std::time::Instant::now(), Instant::now());
+        thread::spawn(|| sleep(20 * MS)).join().unwrap();
+        assert!(real.elapsed() >= 20 * MS && began.elapsed() >= 20 * MS);
+        drop(send_done);
+        assert!(simulation.join().unwrap().result.unwrap() < MS);
+    }
+}
+
+#[test]
+fn a_join_returns_the_panic() {
+    let fails = || resume_unwind(Box::new(7));
+    assert!(thread::spawn(fails).join().unwrap_err().is::<i32>());
+    assert!(thread::scope(|scope| scope.spawn(fails).join().unwrap_err().is::<i32>()));
+    let unjoined = catch_unwind(|| thread::scope(|scope| drop(scope.spawn(fails))));
+    assert_eq!(unjoined.unwrap_err().downcast_ref(), Some(&"a scoped thread panicked"));
+}
+
+#[test]
+fn a_scope_waits_for_every_thread_even_after_a_panic() {
+    let has_ended = AtomicBool::new(false);
+    let last = || {
+        sleep(20 * MS);
+        has_ended.store(true, SeqCst);
+    };
+    let ended = catch_unwind(AssertUnwindSafe(|| {
+        thread::scope(|scope| {
+            scope.spawn(|| drop((sleep(MS), scope.spawn(last))));
+            resume_unwind(Box::new(()))
+        })
+    }));
+    assert!(ended.is_err() && has_ended.load(SeqCst));
+}
+
+#[test]
+fn random_numbers_vary() {
+    assert_ne!(labrt::rand::random::<u128>(), labrt::rand::random::<u128>());
+}
+
+/// Elsewhere, `strays.rs` covers this.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_thread_that_escapes_a_run_is_not_outside_it() {
+    let calls: [fn(); 9] = [
+        || sleep(MS),
+        || _ = Instant::now(),
+        || _ = SystemTime::now(),
+        || _ = thread::spawn(|| ()),
+        || _ = thread::current(),
+        || _ = Mutex::new(()).lock(),
+        || _ = Condvar::new().notify_all(),
+        || _ = labrt::rand::random::<u8>(),
+        thread::yield_now,
+    ];
+    for (number, call) in calls.into_iter().enumerate() {
+        let outcome = run(Config::default(), move || drop(std::thread::spawn(call).join()));
+        let kind = outcome.result.err().map(|failure| failure.kind);
+        assert_eq!(kind, Some(FailureKind::ForeignThread), "call {number}");
+    }
+}
