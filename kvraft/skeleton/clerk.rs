@@ -48,7 +48,7 @@ impl Clerk {
     ///
     /// If a call fails, the operation may or may not have been executed. Send it again, and make sure that
     /// servers can tell a retry from a new operation. If no server is the leader, wait a little
-    /// (`labrt::time::sleep`) before you try all of them again.
+    /// (`std::thread::sleep`) before you try all of them again.
     fn execute(&mut self, op: Op) -> Output {
         let _ = (op, &self.ends);
         todo!("Part 4A: ask servers until one has executed the operation")

@@ -1,8 +1,7 @@
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, sync::Arc, thread};
 
 use crossbeam_channel::Receiver;
 use labrpc::{ClientEnd, Service};
-use labrt::thread;
 use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
 

@@ -1,7 +1,6 @@
-use std::{fmt, time::Duration};
+use std::{fmt, thread::sleep, time::Duration};
 
 use labrpc::{ClientEnd, NoReply};
-use labrt::time::sleep;
 use rand::RngExt;
 
 use crate::{
@@ -43,7 +42,7 @@ impl Clerk {
     ///
     /// # Panics
     ///
-    /// Panics if there are no ends, or if called outside `labrt::sim::run`.
+    /// Panics if there are no ends.
     pub fn new(ends: Vec<ClientEnd>) -> Clerk {
         assert!(!ends.is_empty(), "a clerk needs a server to talk to");
         // 128 random bits: if two clerks shared an id, servers could mistake their operations for retries.

@@ -35,7 +35,7 @@ impl State {
     /// timeout it has not heard from the current leader, granted a vote, or started an election.
     ///
     /// Use random timeouts, to avoid split votes (§5.2): call `rand::rng().random_range(..)`. Measure time
-    /// with `labrt::time::Instant`. Timeouts must be long enough that a few lost heartbeats (of about ten a
+    /// with `std::time::Instant`. Timeouts must be long enough that a few lost heartbeats (of about ten a
     /// second) do not cause an election, and short enough that a new leader is elected within five seconds
     /// (§5.6).
     pub(crate) fn is_election_due(&self) -> bool {

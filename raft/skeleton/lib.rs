@@ -25,7 +25,7 @@
 //! - [`Raft`] is the public interface. The tests call its methods, so keep their signatures. The types
 //!   that it shares with the tests are in [`raftapi`].
 //! - Everything else is yours: add fields, messages, methods, tasks and files, and delete what you
-//!   do not need. Use `labrt` for threads and time, `parking_lot` for locks, and `crossbeam_channel` for channels.
+//!   do not need. Use `std`, `parking_lot`, `crossbeam_channel` and `rand` as usual: the tests simulate them.
 //!
 //! # Two habits that save hours
 //!

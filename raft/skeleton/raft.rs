@@ -6,14 +6,12 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    thread::{self, sleep},
+    time::Duration,
 };
 
 use crossbeam_channel::Sender;
 use labrpc::{ClientEnd, Service};
-use labrt::{
-    thread,
-    time::{Duration, sleep},
-};
 use parking_lot::{Condvar, Mutex};
 use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, Persister, RaftView, ServerId, Term};
 

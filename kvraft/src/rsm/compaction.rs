@@ -5,9 +5,9 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
+use std::thread;
 
 use crossbeam_channel::{Receiver, Sender};
-use labrt::thread;
 use raft::{Persister, Raft};
 use tracing::debug;
 

@@ -10,9 +10,8 @@
 //! A ticket outlives requests that time out, so that a retry finds it, and does not append the
 //! operation to the log again.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-use labrt::time::Instant;
 use parking_lot::{Condvar, Mutex};
 use raft::{EntryId, LogIndex, Term};
 

@@ -3,9 +3,8 @@
 //! A request times out so that its client can look for another leader. If this server was cut off only briefly, the entry
 //! may be applied while the client is away. A new entry could time out just like the first, and so on forever.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-
-use labrt::time::Instant;
+use std::time::{Duration, Instant};
+use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
     ClientId,

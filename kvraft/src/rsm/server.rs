@@ -1,10 +1,10 @@
 //! One server: submitting operations, waiting for entries, and the apply loop.
 
-use std::{convert::Infallible, fmt, sync::Arc, time::Duration};
+use std::time::{Duration, Instant};
+use std::{convert::Infallible, fmt, sync::Arc, thread};
 
 use crossbeam_channel::{Receiver, Sender, select};
 use labrpc::ClientEnd;
-use labrt::{thread, time::Instant};
 use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
 use tracing::debug;

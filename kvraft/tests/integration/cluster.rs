@@ -6,7 +6,8 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
-    time::Duration,
+    thread::sleep,
+    time::{Duration, Instant},
 };
 
 use kvraft::{Clerk, KvServer};
@@ -14,7 +15,6 @@ use labrpc::{ClientEnd, Network, Service};
 use labrt::{
     node::Node,
     sim::{self, Config},
-    time::{Instant, sleep},
 };
 use raft::harness::Disk as _;
 use raft::{Persister, Raft};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::thread::{self, sleep};
 use std::time::Duration;
 
 use super::cluster::{Cluster, millis, on_seeds};
 use kvraft::KvServer;
 use labrpc::Conditions;
-use labrt::{thread, time::sleep};
 use raft::Term;
 use raft::harness::{Device as _, Write};
 

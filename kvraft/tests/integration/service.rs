@@ -1,8 +1,9 @@
 //! Properties of the key/value service that the graded tests do not check.
 
+use std::{thread, time::Instant};
+
 use super::cluster::{Cluster, millis, on_many_seeds, within};
 use kvraft::KvServer;
-use labrt::time::Instant;
 
 type Kv = Cluster<KvServer>;
 
@@ -46,7 +47,7 @@ fn a_clerk_leaves_an_isolated_leader_after_one_timeout() {
         let mut clerk = cluster.clerk();
         clerk.put("k", "");
         cluster.partition(&[cluster.expect_leader()]);
-        labrt::time::sleep(millis(3000));
+        thread::sleep(millis(3000));
         within(millis(550), "an append", || clerk.append("k", "x"));
         cluster.heal();
         assert_eq!(clerk.get("k"), "x");

@@ -6,7 +6,7 @@ use crate::message::{GetArgs, PutArgs};
 /// A client of the service. Its operations are those of [`KvClerk`].
 ///
 /// It sends a request to one server after another, until one of them has executed it. If none has,
-/// it waits a little (`labrt::time::sleep`) before it tries all of them again.
+/// it waits a little (`std::thread::sleep`) before it tries all of them again.
 #[derive(Debug)]
 pub struct Clerk {
     servers: Vec<ClientEnd>,

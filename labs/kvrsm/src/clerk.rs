@@ -1,11 +1,11 @@
 use std::{
     sync::atomic::{AtomicUsize, Ordering},
+    thread::sleep,
     time::Duration,
 };
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrpc::{ClientEnd, NoReply, Rpc};
-use labrt::time::sleep;
 use rsm::SubmitError;
 
 use crate::message::{GetArgs, PutArgs};

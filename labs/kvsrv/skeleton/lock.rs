@@ -23,7 +23,7 @@ impl Lock {
 
     /// Blocks until this handle holds the lock. Waiting clients may be served in any order.
     ///
-    /// While another handle holds it, wait a little (`labrt::time::sleep`) between your attempts.
+    /// While another handle holds it, wait a little (`std::thread::sleep`) between your attempts.
     pub fn acquire(&mut self) {
         let _ = &self.clerk;
         todo!("Part 2B: take the lock once it is free")

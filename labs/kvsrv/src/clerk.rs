@@ -1,8 +1,8 @@
+use std::thread::sleep;
 use std::time::Duration;
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrpc::{ClientEnd, NoReply, Rpc};
-use labrt::time::sleep;
 
 use crate::message::{GetArgs, PutArgs};
 

@@ -1,7 +1,6 @@
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, thread::sleep, time::Duration};
 
 use kvapi::{KvClerk, Versioned};
-use labrt::time::sleep;
 use rand::RngExt;
 
 /// The value of a lock's key while nobody holds it. An absent key reads the same.

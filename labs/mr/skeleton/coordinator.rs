@@ -14,7 +14,7 @@ pub struct Coordinator {
 #[derive(Debug)]
 struct State {
     // Part 1A: add the tasks, and how far each has come.
-    // Part 1B: hand a task out again if it is not finished after 10 s. Use `labrt::time::Instant`.
+    // Part 1B: hand a task out again if it is not finished after 10 s. Use `std::time::Instant`.
 }
 
 impl Coordinator {

@@ -1,8 +1,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use labrpc::Service;
-use labrt::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::message::{NextTask, Order, Task};

@@ -1,9 +1,10 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
 
 use labrpc::{ClientEnd, NoReply};
-use labrt::time::{self, Duration};
 use mrapi::{App, output_name, partition};
 
 use crate::message::{NextTask, Order, Task};
@@ -32,7 +33,7 @@ pub fn worker(coordinator: &ClientEnd, app: &Arc<dyn App>) -> io::Result<()> {
                 finished = Some(task);
             }
             // A task of another worker may still come back.
-            Ok(Order::Wait) => time::sleep(PAUSE),
+            Ok(Order::Wait) => thread::sleep(PAUSE),
             Ok(Order::Exit) | Err(NoReply) => return Ok(()),
         }
     }

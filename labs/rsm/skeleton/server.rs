@@ -1,8 +1,7 @@
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, thread};
 
 use crossbeam_channel::Receiver;
 use labrpc::ClientEnd;
-use labrt::thread;
 use parking_lot::Mutex;
 use raft::{ApplyMsg, EntryId, LogIndex, Persister, Raft};
 #[allow(unused_imports, reason = "in case you need a random number")]

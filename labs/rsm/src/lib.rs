@@ -9,9 +9,9 @@
 //! ```
 //!
 //! ```
-//! use std::{sync::Arc, time::Duration};
+//! use std::{sync::Arc, thread::sleep, time::Duration};
 //!
-//! use labrt::{node::Node, sim, time::sleep};
+//! use labrt::{node::Node, sim};
 //! use rsm::{Rsm, StateMachine, SubmitError};
 //!
 //! struct Sum(u64);

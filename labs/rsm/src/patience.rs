@@ -8,10 +8,9 @@
 //! A follower is also silent while it saves to a slow disk. If an entry commits after a caller gave up on such a
 //! silence, the limit doubles, until no commit has needed that for half a minute.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use labrpc::{ClientEnd, LastReply};
-use labrt::time::Instant;
 use raft::Term;
 
 const SILENCE: Duration = Duration::from_millis(500);
@@ -79,7 +78,9 @@ impl Patience {
 
 #[cfg(test)]
 mod tests {
-    use labrt::{sim, time::sleep};
+    use std::thread::sleep;
+
+    use labrt::sim;
 
     use super::*;
 

@@ -1,10 +1,10 @@
 //! The public handle: it submits an operation, and waits for its result.
 
-use std::{convert::Infallible, fmt, sync::Arc, time::Duration};
+use std::time::{Duration, Instant};
+use std::{convert::Infallible, fmt, sync::Arc, thread};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use labrpc::ClientEnd;
-use labrt::{thread, time::Instant};
 use parking_lot::Mutex;
 use raft::{EntryId, Persister, Raft};
 use tracing::debug;

@@ -1,9 +1,8 @@
 //! Which caller waits for which entry.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Instant};
 
 use crossbeam_channel::{Receiver, Sender};
-use labrt::time::Instant;
 use raft::{EntryId, LogIndex, Term};
 
 use crate::patience::Patience;

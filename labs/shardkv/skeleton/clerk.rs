@@ -10,7 +10,7 @@ use crate::{
 /// A client of the sharded service. Its operations are those of [`KvClerk`].
 ///
 /// It sends a request to the group that owns the key's shard (`Shard::of`). If that group refuses or
-/// stays silent, it queries the configuration again, and waits a little (`labrt::time::sleep`)
+/// stays silent, it queries the configuration again, and waits a little (`std::thread::sleep`)
 /// before the next attempt.
 #[derive(Debug)]
 pub struct Clerk {

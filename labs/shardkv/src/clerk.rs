@@ -1,8 +1,8 @@
 use std::sync::Arc;
+use std::thread::sleep;
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrpc::{Dialer, Rpc};
-use labrt::time::sleep;
 use parking_lot::Mutex;
 use rsm::SubmitError;
 use shardapi::{Config, Shard};

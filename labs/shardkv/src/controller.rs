@@ -8,11 +8,10 @@
 //! versioned put of `next` picks one configuration for each number, before any shard moves. From
 //! then on all controllers take the same steps, and groups carry out each step only once.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, thread::sleep};
 
 use kvapi::{KvClerk, PutError, Version};
 use labrpc::{Dialer, Rpc};
-use labrt::time::sleep;
 use rsm::SubmitError;
 use shardapi::{Config, GroupId, Move};
 use tracing::debug;
