@@ -27,7 +27,7 @@ pub fn explain(record: &mut RunRecord, printed: &str) -> bool {
             "a destructor panicked",
             "no panic",
             "check that `Drop` implementation: a simulated crash runs it, in any state. Skip its assertions if \
-             `labrt::thread::panicking()`",
+             `thread::panicking()`",
         ],
         Abort::OutOfMemory => {
             record.details.stall = Some(Stall::OutOfMemory);

@@ -51,9 +51,9 @@ pub(crate) fn unforeseen(
         FailureKind::Stuck => stuck(end, None),
         FailureKind::ForeignThread => {
             Failure::new(Verdict::Nondeterministic, "a thread is not part of the simulation")
-                .expected("servers start threads with labrt::thread::spawn")
+                .expected("every thread is simulated")
                 .observed(message)
-                .hint("for std::thread::spawn, and use labrt::thread::spawn instead")
+                .hint("for code that has the real std, such as a test: use labrt::thread::spawn")
         }
         FailureKind::TooManyTasks => {
             let limit = Failure::budget(labrecord::TOO_MANY_TASKS)
@@ -85,17 +85,18 @@ fn without_waiting(end: &sim::Failure, test: &Test) -> Failure {
 /// Returns the failure for a run that the watchdog stopped.
 pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
     let stuck = Failure::new(Verdict::Stuck, labrecord::STUCK_TASK)
-        .expected("tasks block only in labrt calls, and never loop forever without calling labrt");
+        .expected("tasks block only in simulated calls, and never loop forever without making one");
     let failure = match stall {
         Some(Stall::OutOfMemory) => Failure::new(Verdict::Stuck, labrecord::TOO_MUCH_MEMORY)
             .expected("no task allocates hundreds of megabytes within a few steps")
             .hint("how that size is computed, or which loop keeps allocating"),
         Some(Stall::Blocked) => stuck.hint(
-            "for a Mutex, RwLock, Condvar, mpsc channel or sleep from std: only one task runs at a \
+            "for I/O, a Once, OnceLock or LazyLock whose initializer waits, or a lock, channel or sleep \
+             in code that has the real std, such as a test or a dependency: only one task runs at a \
              time, so waiting there stops them all",
         ),
         None => stuck
-            .hint("what the task has done since then: time advances only while it waits in labrt"),
+            .hint("what the task has done since then: time advances only while it sleeps or blocks"),
     };
     failure.observed(format!("{} {}", of(end.task.as_ref()), end.message))
 }
@@ -254,8 +255,8 @@ pub(crate) fn nondeterministic(message: &str) -> Failure {
         .expected("servers use only simulated time, randomness and concurrency")
         .observed(message)
         .hint(
-            "for statics that keep state from an earlier run, std's clock and threads (labrt has \
-             its own), and other sources of randomness, such as an unseeded HashMap",
+            "for statics that keep state from an earlier run, the real clock, real threads, \
+             and other sources of randomness, such as an unseeded HashMap",
         )
 }
 

@@ -90,7 +90,7 @@ impl TestCase {
             if self.test.is_lab() { &format!("; `{MAKE} lint` finds most of them") } else { "" };
         let advice = format!(
             "the same seed produced a different run, so `rerun` may pass. The likely cause is \
-             {hashers}a static that outlives a run, std's clock or threads, or other \
+             {hashers}a static that outlives a run, the real clock, real threads, or other \
              randomness{lint}. To find the first step that differs:"
         );
         DoesNotRepeat::new(advice, command)
