@@ -279,6 +279,6 @@ fn after_notify() {
 
 impl fmt::Debug for Condvar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Condvar")
+        f.debug_struct("Condvar").finish_non_exhaustive()
     }
 }
