@@ -1,4 +1,4 @@
-//! Multi-producer, multi-consumer channels, with an API modelled on `crossbeam_channel`, including [`select!`].
+//! Multi-producer, multi-consumer channels, with the whole API of `crossbeam_channel` 0.5, including [`select!`].
 //!
 //! ```
 //! # labrt::sim::run(labrt::sim::Config::with_seed(1), || {
@@ -14,16 +14,14 @@
 //! # }).result.unwrap();
 //! ```
 //!
+//! # Outside a run
+//!
+//! Channels and timers also work outside a run, in real time. A channel that is created there can be moved into a
+//! simulation, and used again when the run is over, for example to collect results.
+//!
 //! # Differences from `crossbeam_channel`
 //!
-//! Only the most common operations are provided. For example, there is no `Select::ready`.
-//! Channels work only during a run, their messages must be `Send + 'static`, and [`tick`] rejects a period of zero.
-//!
-//! On the real engine, compute a `send` arm's message before the [`select!`] if the computation takes a lock or blocks.
-//! Otherwise the task's node may be killed during the computation. The task then unwinds inside the `select!`, and
-//! `crossbeam_channel` aborts the process.
-//!
-//! The remaining differences apply only in a simulation:
+//! In a simulation:
 //!
 //! - The seed decides which of several blocked tasks is woken. In `crossbeam_channel`, it is the task that has waited
 //!   longest.
@@ -32,14 +30,24 @@
 //! - A [`SelectedOperation`] does not reserve the message that it is about to receive, so complete it immediately, as
 //!   [`select!`] does. Unlike in `crossbeam_channel`, dropping the operation or completing it on another channel does
 //!   not panic.
+//!
+//! The same holds outside a run, except that any blocked thread may be woken, and that the message is reserved.
+//!
+//! On the real engine:
+//!
+//! - Compute a `send` arm's message before the [`select!`] if the computation takes a lock or blocks. Otherwise the
+//!   task's node may be killed during the computation. The task then unwinds inside the `select!`, and
+//!   `crossbeam_channel` aborts the process.
+//! - A `select!` panics if only some of its channels were created on the real engine.
 
+mod iter;
+mod os_threads;
 mod parcel;
 mod queue;
 mod real;
 mod receiver;
 mod rendezvous;
 mod select;
-mod select_macro;
 mod sender;
 pub(crate) mod tap;
 pub(crate) mod timer;
@@ -51,24 +59,25 @@ use std::time::Duration;
 
 pub use crate::{select, select_biased};
 pub use crossbeam_channel::{
-    RecvError, RecvTimeoutError, SelectTimeoutError, SendError, SendTimeoutError, TryRecvError,
-    TrySelectError, TrySendError,
+    ReadyTimeoutError, RecvError, RecvTimeoutError, SelectTimeoutError, SendError,
+    SendTimeoutError, TryReadyError, TryRecvError, TrySelectError, TrySendError,
 };
-pub use receiver::{Iter, Receiver};
+pub use iter::{IntoIter, Iter, TryIter};
+pub use receiver::Receiver;
 pub use select::{Select, SelectedOperation};
 pub use sender::Sender;
 
 use crate::mode::{Mode, mode};
 use crate::time::Instant;
-use parcel::Typed;
-use queue::Queue;
+use parcel::typed;
+use queue::{Leftovers, Queue};
 use receiver::Source;
 use rendezvous::Rendezvous;
 use sender::Target;
 use timer::Ticks;
 
 /// Creates a channel of unbounded capacity: sending never blocks.
-pub fn unbounded<T: Send + 'static>() -> (Sender<T>, Receiver<T>) {
+pub fn unbounded<T>() -> (Sender<T>, Receiver<T>) {
     ends(None)
 }
 
@@ -86,8 +95,15 @@ pub fn unbounded<T: Send + 'static>() -> (Sender<T>, Receiver<T>) {
 /// assert_eq!(receive.recv(), Ok(1));
 /// # }).result.unwrap();
 /// ```
-pub fn bounded<T: Send + 'static>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+pub fn bounded<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
     ends(Some(capacity))
+}
+
+/// Like [`bounded`], but the last receiver drops the remaining messages, as in `std::sync::mpsc::sync_channel`.
+#[doc(hidden)]
+pub fn bounded_like_std<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+    // Even the real engine uses a queue, because `crossbeam_channel` would keep the messages.
+    if capacity == 0 { bounded(0) } else { queue(Some(capacity), Leftovers::DropWithReceivers) }
 }
 
 /// Creates a receiver that delivers a single message after `delay`. The message is the time when it was due.
@@ -133,13 +149,8 @@ pub fn at(when: Instant) -> Receiver<Instant> {
 /// assert_eq!(ticker.recv().map(|at| at >= start + 2 * second), Ok(true));
 /// # }).result.unwrap();
 /// ```
-///
-/// # Panics
-///
-/// Panics if `period` is zero.
 #[track_caller]
 pub fn tick(period: Duration) -> Receiver<Instant> {
-    timer::assert_is_period(period);
     Receiver {
         source: Source::Timer(
             Arc::new(Ticks::fixed(Instant::now() + period, Some(period))),
@@ -149,22 +160,27 @@ pub fn tick(period: Duration) -> Receiver<Instant> {
 }
 
 /// Creates a receiver that never delivers messages.
-pub fn never<T>() -> Receiver<T> {
+pub const fn never<T>() -> Receiver<T> {
     Receiver { source: Source::Never }
 }
 
-fn ends<T: Send + 'static>(capacity: Option<usize>) -> (Sender<T>, Receiver<T>) {
+fn ends<T>(capacity: Option<usize>) -> (Sender<T>, Receiver<T>) {
     if mode() == Mode::Real {
-        let (send, receive) = real::channel(capacity);
-        let (send, receive) = (Typed::new(send, None), Typed::new(receive, crate::real::tap()));
+        let (send, receive) = typed(real::channel(capacity));
         return (Sender { target: Target::Real(send) }, Receiver { source: Source::Real(receive) });
     }
-    if capacity == Some(0) {
-        let meeting = Arc::new(Rendezvous::new());
-        let target = Target::Rendezvous(Typed::new(Arc::clone(&meeting), None));
-        let source = Source::Rendezvous(Typed::new(meeting, tap::of()));
-        return (Sender { target }, Receiver { source });
+    match capacity {
+        None => queue(capacity, Leftovers::DropWithReceivers),
+        Some(1..) => queue(capacity, Leftovers::DropWithQueue),
+        Some(0) => {
+            let (send, receive) = typed(Rendezvous::ends());
+            let (target, source) = (Target::Rendezvous(send), Source::Rendezvous(receive));
+            (Sender { target }, Receiver { source })
+        }
     }
-    let queue = Arc::new(Queue::new(capacity, tap::of()));
+}
+
+fn queue<T>(capacity: Option<usize>, leftovers: Leftovers) -> (Sender<T>, Receiver<T>) {
+    let queue = Arc::new(Queue::new(capacity, leftovers));
     (Sender { target: Target::Queue(queue.clone()) }, Receiver { source: Source::Queue(queue) })
 }

@@ -1,12 +1,42 @@
 //! Typed wrappers around type-erased channels, which carry [`Parcel`]s.
 //!
 //! Type erasure avoids compiling a channel's code again for every message type. It is used for channels of capacity 0,
-//! and for all channels on the real (non-simulated) engine.
+//! and for the channels of the real engine.
+//!
+//! A message need not be `Send` or `'static`, so `Any` cannot erase its type. Three invariants make up for that:
+//!
+//! 1. Only [`Typed`] creates and opens parcels, and all ends of a channel have the same `T`, in which they are invariant.
+//! 2. A parcel stays in the channel that it was created for, and the channel drops it with its last end at the latest.
+//!    So a message never outlives what it borrows.
+//! 3. An end is `Send` or `Sync` only if `T` is `Send`.
+
+#![expect(unsafe_code, reason = "`Any` cannot hold a message that borrows")]
+
+use std::marker::PhantomData;
+
+use parking_lot::Mutex;
 
 use super::tap::Tap;
 use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
-use crate::real::Parcel;
 use crate::time::Instant;
+
+/// A message of any type.
+pub(super) struct Parcel(Box<dyn Message>);
+
+trait Message {}
+
+impl<T> Message for T {}
+
+// SAFETY: invariants 2 and 3.
+unsafe impl Send for Parcel {}
+
+impl Parcel {
+    fn wrap<T>(message: T) -> Self {
+        let message: Box<dyn Message + '_> = Box::new(message);
+        // SAFETY: invariant 2.
+        Parcel(unsafe { std::mem::transmute::<Box<dyn Message + '_>, Box<dyn Message>>(message) })
+    }
+}
 
 pub(super) trait SendParcel {
     fn try_send(&self, parcel: Parcel) -> Result<(), TrySendError<Parcel>>;
@@ -24,31 +54,38 @@ pub(super) trait ReceiveParcel {
 /// Wraps `E`, one end of a type-erased channel. The wrapper converts between parcels and messages of type `T`.
 pub(super) struct Typed<E, T> {
     pub(super) end: E,
-    // The conversions are stored as function pointers because only `new` knows that `T` is `Send + 'static`. The
-    // methods of `Sender` and `Receiver` have no such bounds.
-    wrap: fn(T) -> Parcel,
-    unwrap: fn(Parcel) -> T,
     tap: Option<Tap<T>>,
+    /// A mutex has the variance and the auto traits that the invariants require.
+    _messages: PhantomData<Mutex<T>>,
 }
 
-impl<E, T: Send + 'static> Typed<E, T> {
-    pub(super) fn new(end: E, tap: Option<Tap<T>>) -> Self {
-        let unwrap = |parcel: Parcel| *parcel.downcast().expect("a channel carries one type");
-        Typed { end, wrap: |message| Box::new(message), unwrap, tap }
-    }
+/// Wraps both ends of a new channel.
+pub(super) fn typed<S, R, T>((send, receive): (S, R)) -> (Typed<S, T>, Typed<R, T>) {
+    (
+        Typed { end: send, tap: None, _messages: PhantomData },
+        Typed { end: receive, tap: Tap::find(), _messages: PhantomData },
+    )
 }
 
 impl<E: Clone, T> Clone for Typed<E, T> {
     fn clone(&self) -> Self {
-        Typed { end: self.end.clone(), tap: self.tap.clone(), ..*self }
+        Typed { end: self.end.clone(), tap: self.tap.clone(), _messages: PhantomData }
+    }
+}
+
+impl<E, T> Typed<E, T> {
+    /// Returns the message in a parcel that came out of this channel.
+    fn unwrap(parcel: Parcel) -> T {
+        // SAFETY: by invariants 1 and 2, the box holds a `T`.
+        *unsafe { Box::from_raw(Box::into_raw(parcel.0).cast::<T>()) }
     }
 }
 
 impl<E: SendParcel, T> Typed<E, T> {
     pub(super) fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
-        self.end.try_send((self.wrap)(message)).map_err(|error| match error {
-            TrySendError::Full(back) => TrySendError::Full((self.unwrap)(back)),
-            TrySendError::Disconnected(back) => TrySendError::Disconnected((self.unwrap)(back)),
+        self.end.try_send(Parcel::wrap(message)).map_err(|error| match error {
+            TrySendError::Full(back) => TrySendError::Full(Self::unwrap(back)),
+            TrySendError::Disconnected(back) => TrySendError::Disconnected(Self::unwrap(back)),
         })
     }
 
@@ -58,30 +95,30 @@ impl<E: SendParcel, T> Typed<E, T> {
         message: T,
         until: Option<Instant>,
     ) -> Result<(), SendTimeoutError<T>> {
-        self.end.send((self.wrap)(message), until).map_err(|error| match error {
-            SendTimeoutError::Timeout(back) => SendTimeoutError::Timeout((self.unwrap)(back)),
+        self.end.send(Parcel::wrap(message), until).map_err(|error| match error {
+            SendTimeoutError::Timeout(back) => SendTimeoutError::Timeout(Self::unwrap(back)),
             SendTimeoutError::Disconnected(back) => {
-                SendTimeoutError::Disconnected((self.unwrap)(back))
+                SendTimeoutError::Disconnected(Self::unwrap(back))
             }
         })
     }
 
-    /// Wraps the message and passes it to `send`, which must hand the parcel back if it fails.
+    /// Wraps the message and passes it to `send`, which must put the parcel into this channel or hand it back.
     pub(super) fn send_with(
         &self,
         message: T,
         send: impl FnOnce(&E, Parcel) -> Result<(), Parcel>,
     ) -> Result<(), T> {
-        send(&self.end, (self.wrap)(message)).map_err(self.unwrap)
+        send(&self.end, Parcel::wrap(message)).map_err(Self::unwrap)
     }
 }
 
 impl<E: ReceiveParcel, T> Typed<E, T> {
-    /// Unwraps a received parcel, and passes the message to the tap callback if the harness has installed one.
+    /// Unwraps a parcel that was received from this channel, and shows the message to the tap, if there is one.
     pub(super) fn open(&self, parcel: Parcel) -> T {
-        let message = (self.unwrap)(parcel);
+        let message = Self::unwrap(parcel);
         if let Some(tap) = &self.tap {
-            tap(&message);
+            tap.hear(&message);
         }
         message
     }

@@ -6,20 +6,22 @@ use std::collections::VecDeque;
 use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
+use super::os_threads::{wake_all, wake_one};
 use super::tap::Tap;
 use super::waiter::Side;
 use super::{TryRecvError, TrySendError};
-use crate::kernel::{self, Key, Kind};
+use crate::kernel::Key;
 use crate::live::Live;
 
 pub(super) struct Queue<T> {
     /// The maximum number of queued messages, or `None` if the channel is unbounded.
     capacity: Option<usize>,
     state: Mutex<State<T>>,
-    /// The number of slots currently held by [`Reservation`]s. They count against the capacity.
-    reserved: AtomicUsize,
+    /// The number of [`Reservation`]s, indexed by [`Side`]. Other senders and receivers cannot use those slots.
+    reserved: [AtomicUsize; 2],
+    leftovers: Leftovers,
     tap: Option<Tap<T>>,
     _live: Live,
 }
@@ -30,22 +32,61 @@ struct State<T> {
     receivers: usize,
 }
 
+/// When a queue drops the messages that nobody has received.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Leftovers {
+    /// When the last receiver is gone.
+    DropWithReceivers,
+    /// When the last sender is gone too.
+    DropWithQueue,
+}
+
+/// The part of a queue that a `select!` uses, which is the same for all message types.
+pub(super) trait Slots {
+    fn capacity(&self) -> Option<usize>;
+    /// Returns `true` if an operation on `side` would not block.
+    fn is_ready(&self, side: Side) -> bool;
+    /// Reserves room or a message for an operation on `side`. Returns `None` if the operation would block.
+    fn reserve(&self, side: Side) -> Option<Reservation<'_>>;
+    /// Returns the key that blocked operations on `side` wait on.
+    fn key(&self, side: Side) -> Key;
+}
+
+impl<T> Slots for Queue<T> {
+    fn capacity(&self) -> Option<usize> {
+        self.capacity
+    }
+
+    fn is_ready(&self, side: Side) -> bool {
+        self.can_proceed(&self.state.lock(), side)
+    }
+
+    fn reserve(&self, side: Side) -> Option<Reservation<'_>> {
+        let state = self.state.lock();
+        if !self.can_proceed(&state, side) {
+            return None;
+        }
+        Some(Reservation::new(&self.reserved[side as usize], self.key(side)))
+    }
+
+    fn key(&self, side: Side) -> Key {
+        Key::of(&raw const self.state, side.kind())
+    }
+}
+
 impl<T> Queue<T> {
-    pub(super) fn new(capacity: Option<usize>, tap: Option<Tap<T>>) -> Self {
+    pub(super) fn new(capacity: Option<usize>, leftovers: Leftovers) -> Self {
         let state = State { messages: VecDeque::new(), senders: 1, receivers: 1 };
         let live = Live::new();
         live.note();
         Queue {
             capacity,
             state: Mutex::new(state),
-            reserved: AtomicUsize::new(0),
-            tap,
+            reserved: [const { AtomicUsize::new(0) }; 2],
+            leftovers,
+            tap: Tap::find(),
             _live: live,
         }
-    }
-
-    pub(super) fn capacity(&self) -> Option<usize> {
-        self.capacity
     }
 
     pub(super) fn len(&self) -> usize {
@@ -53,23 +94,52 @@ impl<T> Queue<T> {
     }
 
     pub(super) fn take(&self) -> Result<T, TryRecvError> {
-        let mut state = self.state.lock();
-        let Some(message) = state.messages.pop_front() else {
+        self.take_locked(self.state.lock())
+    }
+
+    pub(super) fn take_reserved(&self, message: Reservation<'_>) -> Result<T, TryRecvError> {
+        let state = self.state.lock();
+        message.redeem();
+        self.take_locked(state)
+    }
+
+    #[inline(always)]
+    fn take_locked(&self, mut state: MutexGuard<'_, State<T>>) -> Result<T, TryRecvError> {
+        let next = if self.has_message(&state) { state.messages.pop_front() } else { None };
+        let Some(message) = next else {
             let is_open = state.senders > 0;
             return Err(if is_open { TryRecvError::Empty } else { TryRecvError::Disconnected });
         };
         drop(state);
         if self.capacity.is_some() {
-            kernel::wake_one(self.send_key());
+            wake_one(self.key(Side::Sending));
         }
         if let Some(tap) = &self.tap {
-            tap(&message);
+            tap.hear(&message);
         }
         Ok(message)
     }
 
     pub(super) fn try_put(&self, message: T) -> Result<(), TrySendError<T>> {
-        let mut state = self.state.lock();
+        self.put_locked(self.state.lock(), message)
+    }
+
+    pub(super) fn put_reserved(
+        &self,
+        message: T,
+        room: Reservation<'_>,
+    ) -> Result<(), TrySendError<T>> {
+        let state = self.state.lock();
+        room.redeem();
+        self.put_locked(state, message)
+    }
+
+    #[inline(always)]
+    fn put_locked(
+        &self,
+        mut state: MutexGuard<'_, State<T>>,
+        message: T,
+    ) -> Result<(), TrySendError<T>> {
         if state.receivers == 0 {
             return Err(TrySendError::Disconnected(message));
         }
@@ -78,30 +148,26 @@ impl<T> Queue<T> {
         }
         state.messages.push_back(message);
         drop(state);
-        kernel::wake_one(self.receive_key());
+        wake_one(self.key(Side::Receiving));
         Ok(())
     }
 
-    pub(super) fn can_take(&self) -> bool {
-        let state = self.state.lock();
-        !state.messages.is_empty() || state.senders == 0
-    }
-
-    pub(super) fn can_put(&self) -> bool {
-        let state = self.state.lock();
-        state.receivers == 0 || self.has_room(&state)
+    fn can_proceed(&self, state: &State<T>, side: Side) -> bool {
+        match side {
+            Side::Sending => state.receivers == 0 || self.has_room(state),
+            Side::Receiving => state.senders == 0 || self.has_message(state),
+        }
     }
 
     fn has_room(&self, state: &State<T>) -> bool {
+        let reserved = &self.reserved[Side::Sending as usize];
         self.capacity
-            .is_none_or(|capacity| state.messages.len() + self.reserved.load(Relaxed) < capacity)
+            .is_none_or(|capacity| state.messages.len() + reserved.load(Relaxed) < capacity)
     }
 
-    /// Reserves room for one message. Returns `None` if the queue is unbounded.
-    pub(super) fn reserve(&self) -> Option<Reservation<'_>> {
-        self.capacity?;
-        self.reserved.fetch_add(1, Relaxed);
-        Some(Reservation { reserved: &self.reserved, send_key: self.send_key() })
+    #[inline(always)]
+    fn has_message(&self, state: &State<T>) -> bool {
+        state.messages.len() > self.reserved[Side::Receiving as usize].load(Relaxed)
     }
 
     /// Returns the number of live senders or receivers.
@@ -123,7 +189,7 @@ impl<T> Queue<T> {
         state.senders -= 1;
         if state.senders == 0 {
             drop(state);
-            kernel::wake_all(self.receive_key());
+            wake_all(self.key(Side::Receiving));
         }
     }
 
@@ -131,37 +197,32 @@ impl<T> Queue<T> {
         let mut state = self.state.lock();
         state.receivers -= 1;
         if state.receivers == 0 {
-            // As in `crossbeam_channel`, a bounded channel keeps its messages until its senders are gone too.
-            let lost = self.capacity.is_none().then(|| mem::take(&mut state.messages));
+            let discards = self.leftovers == Leftovers::DropWithReceivers;
+            let lost = discards.then(|| mem::take(&mut state.messages));
             drop(state);
-            kernel::wake_all(self.send_key());
+            wake_all(self.key(Side::Sending));
             drop(lost); // after unlocking, because a message's destructor may use this channel
         }
     }
-
-    pub(super) fn receive_key(&self) -> Key {
-        Key::of(&raw const self.state, Kind::Receive)
-    }
-
-    pub(super) fn send_key(&self) -> Key {
-        Key::of(&raw const self.state, Kind::Send)
-    }
 }
 
-/// A slot reserved for a `send` arm that a `select!` has chosen.
+/// A slot reserved for an operation that a `select!` has chosen: room for a send, or a message for a receive.
 ///
-/// The arm's message is computed only after the choice, and other senders may run in the meantime. If they could fill
-/// the queue, even a `select!` with a `default` arm would block.
-#[derive(Debug)]
+/// A `send` arm's message is computed only after the choice, and other senders may run in the meantime. If they could
+/// fill the queue, even a `select!` with a `default` arm would block.
 pub(super) struct Reservation<'q> {
     reserved: &'q AtomicUsize,
-    send_key: Key,
+    key: Key,
 }
 
-impl Reservation<'_> {
-    /// Consumes the reservation just before the caller fills its slot. Unlike dropping the reservation, this does not
-    /// wake other senders.
-    pub(super) fn redeem(self) {
+impl<'q> Reservation<'q> {
+    fn new(reserved: &'q AtomicUsize, key: Key) -> Self {
+        reserved.fetch_add(1, Relaxed);
+        Reservation { reserved, key }
+    }
+
+    /// Consumes the reservation just before the caller uses its slot. Unlike dropping the reservation, this wakes nobody.
+    fn redeem(self) {
         self.reserved.fetch_sub(1, Relaxed);
         mem::forget(self);
     }
@@ -170,6 +231,6 @@ impl Reservation<'_> {
 impl Drop for Reservation<'_> {
     fn drop(&mut self) {
         self.reserved.fetch_sub(1, Relaxed);
-        kernel::wake_all(self.send_key);
+        wake_all(self.key);
     }
 }

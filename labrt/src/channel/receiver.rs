@@ -2,23 +2,24 @@
 //! channels that are used outside the simulator.
 
 use std::fmt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::os_threads::park;
 use super::parcel::Typed;
-use super::queue::Queue;
+use super::queue::{Queue, Slots as _};
 use super::real::RealReceiver;
 use super::rendezvous::Rendezvous;
-use super::select::{Arm as _, Select};
+use super::select::Select;
 use super::timer::Ticks;
 use super::waiter::Side;
 use super::{RecvError, RecvTimeoutError, TryRecvError};
 use crate::debugger;
 use crate::dying;
-use crate::mode::{Mode, mode};
-use crate::real;
+use crate::mode::is_real_time;
 use crate::stall;
-use crate::task::{self, Woken, park};
+use crate::task::{self, Woken};
 use crate::time::Instant;
 
 /// The receiving side of a channel. It can be cloned, and each message goes to only one of the clones.
@@ -97,7 +98,7 @@ impl<T> Receiver<T> {
         if let Source::Rendezvous(channel) = &self.source {
             return channel.recv(deadline);
         }
-        if matches!(self.source, Source::Timer(..)) && mode() == Mode::Real {
+        if matches!(self.source, Source::Timer(..) | Source::Never) && is_real_time() {
             return self.recv_real_tick(deadline);
         }
         let mut late = false;
@@ -108,7 +109,7 @@ impl<T> Receiver<T> {
                 Err(TryRecvError::Empty) if late => return Err(RecvTimeoutError::Timeout),
                 Err(TryRecvError::Empty) => {}
             }
-            match self.wait(self.due().into_iter().chain(deadline).min()) {
+            match self.wait(deadline) {
                 Woken::Notified => {}
                 Woken::TimedOut => late = deadline.is_some_and(|limit| limit <= Instant::now()),
                 Woken::Refused => return Err(RecvTimeoutError::Disconnected),
@@ -116,8 +117,8 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Waits for a timer when running in real time, outside the simulator. This uses a [`Select`], because no other
-    /// kind of real-time wait wakes up when the timer is reset.
+    /// Waits for a timer in real time. This uses a [`Select`], because no other kind of real-time wait wakes up when the
+    /// timer is reset.
     fn recv_real_tick(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
         let mut select = Select::new();
         select.recv(self);
@@ -128,14 +129,15 @@ impl<T> Receiver<T> {
     }
 
     #[track_caller]
-    fn wait(&self, until: Option<Instant>) -> Woken {
-        if mode() == Mode::Real {
-            // `take` has already handled real channels and timers, so this receiver must come from `never()`. No
-            // message can arrive, so just wait for the deadline.
-            real::wait_until(until);
-            return if dying::is_dying() { Woken::Refused } else { Woken::TimedOut };
-        }
-        park("a message", self.wait_key().as_slice(), until)
+    fn wait(&self, deadline: Option<Instant>) -> Woken {
+        let (key, until) = match &self.source {
+            Source::Queue(queue) => (Some(queue.key(Side::Receiving)), deadline),
+            Source::Timer(ticks, _) => {
+                (ticks.wait_key(), ticks.due().into_iter().chain(deadline).min())
+            }
+            _ => (None, deadline),
+        };
+        park("a message", key.as_slice(), until)
     }
 
     #[track_caller]
@@ -151,23 +153,13 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Returns a blocking iterator over messages, which ends when the channel is empty and disconnected.
-    pub fn iter(&self) -> Iter<T> {
-        Iter { receiver: self.clone() }
-    }
-
-    /// Returns a non-blocking iterator over messages, which ends when the channel is empty.
-    pub fn try_iter(&self) -> impl Iterator<Item = T> {
-        std::iter::from_fn(|| self.try_recv().ok())
-    }
-
     /// Returns the number of messages in the channel.
     #[track_caller]
     pub fn len(&self) -> usize {
         stall::after_nonblocking(match &self.source {
             Source::Queue(queue) => queue.len(),
             Source::Real(receive) => receive.end.len(),
-            Source::Timer(..) => usize::from(self.is_ready()),
+            Source::Timer(ticks, _) => usize::from(ticks.is_due()),
             Source::Rendezvous(_) | Source::Never => 0,
         })
     }
@@ -176,6 +168,34 @@ impl<T> Receiver<T> {
     #[track_caller]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// Returns `true` if the channel is full.
+    #[track_caller]
+    pub fn is_full(&self) -> bool {
+        self.len() >= self.capacity().unwrap_or(usize::MAX)
+    }
+
+    /// Returns the capacity of the channel; `None` if it is unbounded. A timer has capacity 1.
+    pub fn capacity(&self) -> Option<usize> {
+        match &self.source {
+            Source::Queue(queue) => queue.capacity(),
+            Source::Real(receive) => receive.end.capacity(),
+            Source::Timer(..) => Some(1),
+            Source::Rendezvous(_) | Source::Never => Some(0),
+        }
+    }
+
+    /// Returns `true` if both receivers belong to the same channel.
+    pub fn same_channel(&self, other: &Receiver<T>) -> bool {
+        match (&self.source, &other.source) {
+            (Source::Queue(a), Source::Queue(b)) => Arc::ptr_eq(a, b),
+            (Source::Rendezvous(a), Source::Rendezvous(b)) => Arc::ptr_eq(&a.end, &b.end),
+            (Source::Real(a), Source::Real(b)) => a.end.same_channel(&b.end),
+            (Source::Timer(a, _), Source::Timer(b, _)) => Arc::ptr_eq(a, b),
+            (Source::Never, Source::Never) => true,
+            _ => false,
+        }
     }
 }
 
@@ -210,41 +230,12 @@ impl<T> Drop for Receiver<T> {
     }
 }
 
+impl<T> UnwindSafe for Receiver<T> {}
+
+impl<T> RefUnwindSafe for Receiver<T> {}
+
 impl<T> fmt::Debug for Receiver<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Receiver { .. }")
-    }
-}
-
-/// A blocking iterator over the messages of a [`Receiver`].
-#[derive(Debug)]
-pub struct Iter<T> {
-    receiver: Receiver<T>,
-}
-
-impl<T> Iterator for Iter<T> {
-    type Item = T;
-
-    #[track_caller]
-    fn next(&mut self) -> Option<T> {
-        self.receiver.recv().ok()
-    }
-}
-
-impl<T> IntoIterator for Receiver<T> {
-    type Item = T;
-    type IntoIter = Iter<T>;
-
-    fn into_iter(self) -> Iter<T> {
-        Iter { receiver: self }
-    }
-}
-
-impl<T> IntoIterator for &Receiver<T> {
-    type Item = T;
-    type IntoIter = Iter<T>;
-
-    fn into_iter(self) -> Iter<T> {
-        self.iter()
+        f.pad("Receiver { .. }")
     }
 }

@@ -9,18 +9,19 @@
 //! arm computes its message only after it has been chosen, so a packet can stay empty for a while after its waiter is
 //! claimed. If either partner is killed during that window, the other retries.
 
+use std::mem;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
-use super::parcel::{ReceiveParcel, SendParcel};
+use super::os_threads::{choose, in_turn, needs_turn, park, wake_all};
+use super::parcel::{Parcel, ReceiveParcel, SendParcel};
 use super::waiter::{Claim, Content, Packet, Side, Waiter};
 use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
-use crate::kernel;
+use crate::kernel::Key;
 use crate::live::Live;
-use crate::real::Parcel;
 use crate::stall;
-use crate::task::{Woken, park};
+use crate::task::Woken;
 use crate::time::Instant;
 
 pub(super) struct Rendezvous {
@@ -36,17 +37,28 @@ struct State {
     /// The operations that a `select!` has chosen but not yet completed. Each entry holds the claim that identifies the
     /// `select!`, and the waiter whose packet will carry the message.
     begun: Vec<(Arc<Claim>, Waiter)>,
+    /// `true` if a `Select::ready` may be waiting for an operation to become ready, indexed by [`Side`].
+    is_watched: [bool; 2],
+    /// The packets of receives that were selected but never completed. A `Select` can move to a thread that must not drop
+    /// the message, so the channel does that.
+    abandoned: Vec<Arc<Packet>>,
 }
 
 impl State {
     /// Claims an unclaimed waiter on `side`, if there is one. Senders are claimed in order of arrival, whereas the
-    /// scheduler chooses among receivers.
+    /// scheduler chooses among receivers, and among the `send` arms of one `select!`.
     fn claim(&mut self, side: Side) -> Option<Waiter> {
         let mut free = self.waiting[side as usize].iter().filter(|waiter| waiter.is_free());
-        let chosen = match (side, free.clone().count()) {
-            (Side::Receiving, n) if n > 1 => kernel::with(|kernel| kernel.choose(n)),
-            _ => 0,
+        let candidates = match side {
+            Side::Receiving => free.clone().count(),
+            Side::Sending => match &free.clone().next()?.claim {
+                first if first.is_biased => 1,
+                first => {
+                    free.clone().take_while(|waiter| Arc::ptr_eq(&waiter.claim, first)).count()
+                }
+            },
         };
+        let chosen = if candidates > 1 { choose(candidates) } else { 0 };
         let waiter = free.nth(chosen)?.clone();
         waiter.claim.set(Some(waiter.arm));
         Some(waiter)
@@ -54,11 +66,19 @@ impl State {
 }
 
 impl Rendezvous {
-    pub(super) fn new() -> Self {
-        let state = State { ends: [1, 1], waiting: [Vec::new(), Vec::new()], begun: Vec::new() };
+    /// Creates a channel, and returns it once for each side.
+    pub(super) fn ends() -> (Arc<Self>, Arc<Self>) {
+        let state = State {
+            ends: [1, 1],
+            waiting: [Vec::new(), Vec::new()],
+            begun: Vec::new(),
+            is_watched: [false; 2],
+            abandoned: Vec::new(),
+        };
         let live = Live::new();
         live.note();
-        Rendezvous { state: Mutex::new(state), _live: live }
+        let channel = Arc::new(Rendezvous { state: Mutex::new(state), _live: live });
+        (Arc::clone(&channel), channel)
     }
 
     /// Hands the message to a waiting receiver without blocking. Returns the packet that now holds the message.
@@ -158,6 +178,30 @@ impl Rendezvous {
         state.ends[other] == 0 || state.waiting[other].iter().any(Waiter::is_free)
     }
 
+    /// Returns a key that is notified, once, when an operation on `side` may have become ready.
+    pub(super) fn watch(&self, side: Side) -> Key {
+        self.state.lock().is_watched[side as usize] = true;
+        self.watch_key(side)
+    }
+
+    fn watch_key(&self, side: Side) -> Key {
+        Key::of(&raw const self.state, side.kind())
+    }
+
+    /// Unlocks the channel, and wakes the tasks that [watch](Self::watch) `side`.
+    fn wake_watchers(&self, mut state: MutexGuard<'_, State>, side: Side) {
+        if mem::take(&mut state.is_watched[side as usize]) {
+            drop(state);
+            wake_all(self.watch_key(side));
+        }
+    }
+
+    fn add_waiter(&self, side: Side, waiter: Waiter) {
+        let mut state = self.state.lock();
+        state.waiting[side as usize].push(waiter);
+        self.wake_watchers(state, side.other());
+    }
+
     pub(super) fn add_end(&self, side: Side) {
         self.state.lock().ends[side as usize] += 1;
     }
@@ -170,18 +214,21 @@ impl Rendezvous {
     }
 
     fn remove_end(&self, side: Side) {
+        if needs_turn() {
+            return in_turn(|| self.remove_end(side));
+        }
         let mut state = self.state.lock();
         state.ends[side as usize] -= 1;
         if state.ends[side as usize] == 0 {
             let others = state.waiting[side.other() as usize].clone();
-            drop(state);
+            self.wake_watchers(state, side.other());
             others.iter().for_each(Waiter::notify);
         }
     }
 
     fn wait_as(&self, side: Side, content: Content) -> Waiting<'_> {
         let waiter = Waiter { claim: Claim::new(), arm: 0, packet: Packet::new(content) };
-        self.state.lock().waiting[side as usize].push(waiter.clone());
+        self.add_waiter(side, waiter.clone());
         Waiting { channel: self, side, waiter }
     }
 
@@ -193,6 +240,9 @@ impl Rendezvous {
 
     /// Completes the send that a `select!` has chosen. Returns the message as an error if the receiver is gone.
     pub(super) fn complete_send(&self, claim: &Arc<Claim>, message: Parcel) -> Result<(), Parcel> {
+        if needs_turn() {
+            return in_turn(|| self.complete_send(claim, message));
+        }
         let Some(waiter) = self.begun(claim) else { return Err(message) };
         let sent = waiter.packet.fill(message);
         waiter.notify();
@@ -202,6 +252,9 @@ impl Rendezvous {
     /// Completes the receive that a `select!` has chosen. Returns `None` if the sender is gone.
     #[track_caller]
     pub(super) fn complete_recv(&self, claim: &Arc<Claim>) -> Option<Parcel> {
+        if needs_turn() {
+            return in_turn(|| self.complete_recv(claim));
+        }
         let waiter = self.begun(claim)?;
         take_from(&waiter)
     }
@@ -209,7 +262,7 @@ impl Rendezvous {
     /// Registers one arm of a blocked `select!` as a waiter. All arms share `claim`, and `arm` is this arm's index.
     pub(super) fn register(&self, side: Side, claim: &Arc<Claim>, arm: usize) {
         let (claim, packet) = (Arc::clone(claim), Packet::new(Content::Empty));
-        self.state.lock().waiting[side as usize].push(Waiter { claim, arm, packet });
+        self.add_waiter(side, Waiter { claim, arm, packet });
     }
 
     /// Removes all waiters that share `claim`. `arm` is the `select!` arm that the caller is going to complete, if any.
@@ -251,11 +304,18 @@ impl Rendezvous {
 
     /// Releases the partner of an operation that was chosen but never completed.
     pub(super) fn abandon(&self, side: Side, claim: &Arc<Claim>) {
+        if needs_turn() {
+            return in_turn(|| self.abandon(side, claim));
+        }
         let Some(waiter) = self.begun(claim) else { return };
         if Arc::ptr_eq(&waiter.claim, claim) {
             waiter.packet.withdraw(side);
+            if side == Side::Receiving {
+                self.state.lock().abandoned.push(Arc::clone(&waiter.packet));
+            }
         } else {
             waiter.claim.set(None); // it keeps waiting, for another partner
+            self.wake_watchers(self.state.lock(), side);
         }
         waiter.notify();
     }
@@ -263,6 +323,9 @@ impl Rendezvous {
 
 impl SendParcel for Arc<Rendezvous> {
     fn try_send(&self, message: Parcel) -> Result<(), TrySendError<Parcel>> {
+        if needs_turn() {
+            return in_turn(|| self.try_send(message));
+        }
         self.give(message).map(drop)
     }
 
@@ -271,6 +334,9 @@ impl SendParcel for Arc<Rendezvous> {
         mut message: Parcel,
         deadline: Option<Instant>,
     ) -> Result<(), SendTimeoutError<Parcel>> {
+        if needs_turn() {
+            return in_turn(|| self.send(message, deadline));
+        }
         loop {
             match self.give(message) {
                 Ok(packet) => match wait_until_taken(&packet, deadline) {
@@ -291,6 +357,9 @@ impl SendParcel for Arc<Rendezvous> {
 impl ReceiveParcel for Arc<Rendezvous> {
     /// Takes a message from a waiting sender.
     fn try_recv(&self) -> Result<Parcel, TryRecvError> {
+        if needs_turn() {
+            return in_turn(|| self.try_recv());
+        }
         loop {
             let mut state = self.state.lock();
             let Some(sender) = state.claim(Side::Sending) else {
@@ -307,6 +376,9 @@ impl ReceiveParcel for Arc<Rendezvous> {
     }
 
     fn recv(&self, deadline: Option<Instant>) -> Result<Parcel, RecvTimeoutError> {
+        if needs_turn() {
+            return in_turn(|| self.recv(deadline));
+        }
         loop {
             match self.try_recv() {
                 Ok(message) => return Ok(message),

@@ -2,11 +2,13 @@
 
 use std::cell::Cell;
 use std::fmt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::os_threads::park;
 use super::parcel::Typed;
-use super::queue::Queue;
+use super::queue::{Queue, Slots as _};
 use super::real::RealSender;
 use super::rendezvous::Rendezvous;
 use super::waiter::Side;
@@ -15,7 +17,7 @@ use crate::debugger;
 use crate::dying;
 use crate::mode::{Mode, mode};
 use crate::stall;
-use crate::task::{self, Woken, park};
+use crate::task::{self, Woken};
 use crate::time::Instant;
 
 /// The sending side of a channel. It can be cloned; dropping the last clone disconnects the channel.
@@ -76,6 +78,17 @@ impl<T> Sender<T> {
         self.send_until(message, Some(Instant::now() + timeout))
     }
 
+    /// Sends a message, blocking until `deadline` at the latest.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`SendTimeoutError`] containing the message if the channel is still full at `deadline`, or is
+    /// disconnected.
+    #[track_caller]
+    pub fn send_deadline(&self, message: T, deadline: Instant) -> Result<(), SendTimeoutError<T>> {
+        self.send_until(message, Some(deadline))
+    }
+
     #[track_caller]
     fn send_until(&self, message: T, deadline: Option<Instant>) -> Result<(), SendTimeoutError<T>> {
         task::preemption_point();
@@ -104,7 +117,7 @@ impl<T> Sender<T> {
                 }
                 Err(TrySendError::Full(back)) => message = back,
             }
-            match park("room in a channel", &[queue.send_key()], deadline) {
+            match park("room in a channel", &[queue.key(Side::Sending)], deadline) {
                 Woken::Notified => {}
                 Woken::TimedOut => late = true,
                 Woken::Refused => return Err(SendTimeoutError::Disconnected(message)),
@@ -200,8 +213,12 @@ impl<T> Drop for Sender<T> {
     }
 }
 
+impl<T> UnwindSafe for Sender<T> {}
+
+impl<T> RefUnwindSafe for Sender<T> {}
+
 impl<T> fmt::Debug for Sender<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Sender { .. }")
+        f.pad("Sender { .. }")
     }
 }

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::os_threads::wake_all;
 use super::receiver::{Receiver, Source};
-use crate::kernel::{self, Key, Kind};
+use crate::kernel::{Key, Kind};
 use crate::time::Instant;
 use crate::{stall, task};
 
@@ -105,7 +106,7 @@ impl Timer {
             for alarm in state.alarms.iter().filter_map(Weak::upgrade) {
                 let _rung_already = alarm.ring.try_send(());
             }
-            kernel::wake_all(self.ticks.key());
+            wake_all(self.ticks.key());
         }
         drop(state);
         stall::after(replaced.is_some())
@@ -137,7 +138,7 @@ impl fmt::Debug for Timer {
 }
 
 #[track_caller]
-pub(super) fn assert_is_period(period: Duration) {
+fn assert_is_period(period: Duration) {
     assert!(!period.is_zero(), "the period of a ticker must not be zero");
 }
 
@@ -151,7 +152,7 @@ struct State {
     /// The time of the next tick, or `None` if the timer is stopped or its only tick has been received.
     due: Option<Instant>,
     period: Option<Duration>,
-    /// One alarm for each task that is waiting for this timer. Only the real (not simulated) engine uses alarms.
+    /// One alarm for each task that is waiting for this timer. Only waits in real time use alarms.
     alarms: Vec<Weak<Alarm>>,
 }
 
@@ -169,6 +170,10 @@ impl Ticks {
         let at = state.due.filter(|at| *at <= now)?;
         state.due = state.period.map(|period| at.max(now) + period);
         Some(at)
+    }
+
+    pub(super) fn is_due(&self) -> bool {
+        self.due().is_some_and(|due| due <= Instant::now())
     }
 
     /// Returns the time at which the next message is due.
@@ -195,7 +200,7 @@ impl Ticks {
     }
 }
 
-/// Wakes a task on the real engine when a timer that it is waiting for is reset.
+/// Wakes a task that runs in real time when a timer that it is waiting for is reset.
 pub(super) struct Alarm {
     ring: crossbeam_channel::Sender<()>,
     pub(super) rung: crossbeam_channel::Receiver<()>,

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
+use super::os_threads::wake_threads;
+use super::parcel::Parcel;
 use crate::kernel::{self, Key, Kind};
-use crate::real::Parcel;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
@@ -19,6 +20,14 @@ impl Side {
         match self {
             Side::Sending => Side::Receiving,
             Side::Receiving => Side::Sending,
+        }
+    }
+
+    #[inline]
+    pub(super) fn kind(self) -> Kind {
+        match self {
+            Side::Sending => Kind::Send,
+            Side::Receiving => Kind::Receive,
         }
     }
 }
@@ -37,6 +46,8 @@ pub(super) struct Waiter {
 pub(super) struct Claim {
     /// The index of the claimed operation plus one, or zero if none is claimed.
     arm: AtomicUsize,
+    /// `true` if the task prefers its first operation, should several be on one channel.
+    pub(super) is_biased: bool,
 }
 
 /// The slot through which a message passes from a sender to a receiver.
@@ -58,7 +69,11 @@ pub(super) enum Content {
 
 impl Claim {
     pub(super) fn new() -> Arc<Self> {
-        Arc::new(Claim { arm: AtomicUsize::new(0) })
+        Claim::of_select(true)
+    }
+
+    pub(super) fn of_select(is_biased: bool) -> Arc<Self> {
+        Arc::new(Claim { arm: AtomicUsize::new(0), is_biased })
     }
 
     /// Returns the index of the blocked operation that a task on the other side of the channel has claimed, if any.
@@ -153,6 +168,8 @@ impl Waiter {
     /// Wakes the tasks on both sides, so that they recheck the state.
     pub(super) fn notify(&self) {
         let (packet, claim) = (self.packet.key(), self.claim.key());
-        kernel::try_with(|kernel| kernel.wake_all(packet) + kernel.wake_all(claim));
+        if kernel::try_with(|kernel| kernel.wake_all(packet) + kernel.wake_all(claim)).is_none() {
+            wake_threads();
+        }
     }
 }

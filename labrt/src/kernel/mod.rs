@@ -94,17 +94,6 @@ pub(crate) fn try_with_unborrowed<R>(f: impl FnOnce(&mut Kernel) -> R) -> Option
     KERNEL.with(|kernel| kernel.try_borrow_mut().ok()?.as_mut().map(|kernel| f(kernel)))
 }
 
-/// Wakes one of the tasks that are parked on `key`.
-#[track_caller]
-pub(crate) fn wake_one(key: Key) {
-    with(|kernel| kernel.wake_one(key));
-}
-
-/// Wakes all tasks that are parked on `key`. Does nothing outside a simulation.
-pub(crate) fn wake_all(key: Key) {
-    try_with(|kernel| kernel.wake_all(key));
-}
-
 /// Makes this thread run the simulation that `kernel` belongs to, and restores the run's thread-local state.
 pub(crate) fn install(kernel: Box<Kernel>) {
     set_mode(Mode::Simulated);

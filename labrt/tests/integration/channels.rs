@@ -349,3 +349,17 @@ fn two_non_blocking_selects_never_meet() {
         join_all(vec![thread::spawn(poll.clone()), thread::spawn(poll)]);
     });
 }
+
+/// Such a tap would also get messages with a shorter lifetime, and could keep them.
+#[test]
+fn a_type_with_a_lifetime_cannot_be_tapped() {
+    let taps: [fn(); 3] = [
+        || sim::tap(|_: &&'static str| {}),
+        || sim::tap(|_: &std::str::Chars<'static>| {}),
+        || sim::tap(|_: &Arc<dyn Send>| {}),
+    ];
+    for tap in taps {
+        let failure = sim::run(sim::Config { quiet: true, ..sim::Config::default() }, tap).result;
+        assert!(failure.unwrap_err().message.contains("the type has a lifetime"));
+    }
+}

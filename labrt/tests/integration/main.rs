@@ -2,6 +2,7 @@
 
 mod channel_model;
 mod channels;
+mod channels_outside;
 mod dates;
 mod destructors;
 mod forbidden;

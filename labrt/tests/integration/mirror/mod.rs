@@ -25,6 +25,7 @@ mod original {
 
     use {crossbeam_channel as channel, parking_lot as sync, std as library};
 
+    mod channels;
     mod clocks;
     mod guards;
     mod locks;
@@ -44,6 +45,7 @@ mod simulated {
     use labrt::{channel, sync, thread, time};
     use labrt_std as library;
 
+    mod channels;
     mod clocks;
     mod guards;
     mod locks;
@@ -52,6 +54,7 @@ mod simulated {
     mod standard;
 
     fn check(program: fn()) {
+        program(); // outside a run
         crate::on_both_engines(program);
 
         // Wherever a crash or the end of the run stops the program, none of its assertions may fail.
