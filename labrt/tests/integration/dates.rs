@@ -9,11 +9,11 @@ use crate::{for_many_seeds, really};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn date(node: &Node) -> SystemTime {
-    node.run(SystemTime::now).unwrap()
+    node.run(SystemTime::now).expect("it is alive")
 }
 
 fn distance(one: SystemTime, other: SystemTime) -> Duration {
-    one.max(other).duration_since(one.min(other)).unwrap()
+    one.max(other).duration_since(one.min(other)).expect("they are in order")
 }
 
 #[test]
