@@ -23,7 +23,7 @@ use crate::pool::Pool;
 const PRINT_KEPT: u64 = 1 << 20;
 
 const DIED_ONCE: &str = "the test passed when it was rerun, and the seed below may be that of another run in the same \
-    process. The likely cause is std's clock or threads, or other randomness. To find the first step that differs:";
+    process. The likely cause is a static, or randomness that the seed does not decide. To find the first step that differs:";
 
 pub(crate) struct Supervisor<'a> {
     pub(crate) program: PathBuf,

@@ -20,6 +20,7 @@
 //!   `recheck.rs` adds the seeds that have failed before. `pool.rs` keeps workers for further tests, and
 //!   `global_state.rs` decides whether tests, or parallel seeds, may share a process at all.
 //! - `formats.rs` prints results in libtest's formats, and `summary` prints the failure report.
+//! - `manifests.rs` stops a run whose solution or tester has the wrong version of a library, real or simulated.
 //! - `scoring.rs` computes the score from the source scan and the rubric, which `course.rs` reads.
 //! - Out of scope: process management (`labsupervisor`) and everything that happens inside a test (`labrun`).
 
@@ -34,6 +35,7 @@ mod formats;
 mod functions;
 mod global_state;
 mod history;
+mod manifests;
 mod pool;
 mod recheck;
 mod scoring;

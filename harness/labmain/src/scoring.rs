@@ -16,7 +16,6 @@ use labsupervisor::outcome::{NO_SCORE, Outcome, Status};
 use labsupervisor::terminal::fit;
 use labsupervisor::variables::{Property, VARIABLES, Values};
 
-use crate::course::read_course;
 use crate::exit::{Result, io_error};
 use crate::functions::{self, TestFn};
 
@@ -33,15 +32,10 @@ pub(crate) struct Scoring {
 impl Scoring {
     /// Prepares to score `tests`. Call this before the tests start, because the user may edit the sources while the
     /// tests run.
-    pub(crate) fn prepare(tests: &[&TestFn], binary: &Path) -> Result<Scoring> {
-        let course = read_course();
+    pub(crate) fn prepare(course: Course, tests: &[&TestFn], binary: &Path) -> Result<Scoring> {
         let Some(host) = host(&course) else {
             return Ok(Scoring::plain(course));
         };
-        let lock = std::fs::read_to_string(course.root.join("Cargo.lock")).unwrap_or_default();
-        let solutions = course.labs.iter().flat_map(|lab| &lab.crates).map(String::as_str);
-        labscan::simulated::check_testers(&lock, &Vec::from_iter(solutions))?;
-
         let mut selected: Vec<About> =
             tests.iter().filter_map(|test| by_name(test.name())).collect();
         let (mut points, mut needed) = (None, graded_by_name());
@@ -151,7 +145,7 @@ impl Scoring {
 }
 
 /// Returns the lab whose tests are in the running binary. If several labs share the binary, returns one of them.
-fn host(course: &Course) -> Option<&Lab> {
+pub(crate) fn host(course: &Course) -> Option<&Lab> {
     let test = functions::all().pop()?;
     let labs = course.labs.iter().filter(|lab| lab.binary.replace('-', "_") == test.binary());
     // Binaries in different packages may have the same name, so prefer the lab whose directory contains the test.
@@ -160,7 +154,7 @@ fn host(course: &Course) -> Option<&Lab> {
 
 /// Builds a partial description of a graded test from its name alone. The title and the points are left empty, because
 /// the source scan does not need them.
-fn by_name(test: &str) -> Option<About> {
+pub(crate) fn by_name(test: &str) -> Option<About> {
     let (lab, part) = test_names::crate_and_part(test)?;
     let [test, lab, part, title] = [test, lab, part, ""].map(str::to_owned);
     Some(About { test, lab, part, title, points: 0 })

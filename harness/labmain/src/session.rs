@@ -18,10 +18,11 @@ use labsupervisor::pinned::Pinned;
 use labsupervisor::{process, terminal, variables, worker};
 
 use crate::attempt::Supervisor;
-use crate::course::read_labs;
+use crate::course::{read_course, read_labs};
 use crate::exit::{Conclusion, Result};
 use crate::functions::TestFn;
 use crate::global_state::Sharing;
+use crate::manifests;
 use crate::pool::Pool;
 use crate::recheck::Recheck;
 use crate::scoring::Scoring;
@@ -59,7 +60,9 @@ pub(crate) fn run(
     // The binary's path is unavailable in the grader's sandbox, but an empty path is harmless there. Scoring uses the
     // path only if it finds the course's files, and the sandbox hides those too.
     let program = program.unwrap_or_default();
-    let scoring = Arc::new(match Scoring::prepare(tests, &program) {
+    let course = read_course();
+    manifests::check(&course, tests)?;
+    let scoring = Arc::new(match Scoring::prepare(course, tests, &program) {
         // Scoring may have to start a worker, which can be impossible under an emulator.
         Err(error) if is_in_process => {
             terminal::err(&terminal::fit(&format!("warning: using the default points: {error}\n")));

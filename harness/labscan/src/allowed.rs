@@ -8,11 +8,11 @@ use crate::manifest::Lab;
 /// The items that every lab allows, as pairs of a crate name and a whitespace-separated list of items.
 ///
 /// `self` means the whole crate. Allowing an item also allows everything inside it, except for the items listed in
-/// `forbidden.rs`. The other crates that a solution can use, such as `core`, `rand` and `anyhow`, need no entry because
+/// `forbidden.rs`. The other crates that a solution can use, such as `core`, `rand` and `bincode`, need no entry because
 /// they only compute.
 pub(crate) const ALLOWED: [(&str, &str); 7] = [
     ("std", STD),
-    ("labrt", "channel collections ext println rand select select_biased sync thread time"),
+    ("labrt", "channel collections println rand select select_biased sync thread time"),
     ("labgob", "self"),
     ("labrpc", "ClientEnd Dialer LastReply NoReply Rpc Service"),
     ("log", "self"),
@@ -24,14 +24,14 @@ pub(crate) const ALLOWED: [(&str, &str); 7] = [
     ("serde", "self"),
 ];
 
-/// The parts of std that only compute or print.
+/// The parts of std that only compute or print, or that are [simulated](crate::simulated).
 const STD: &str = "any array ascii assert assert_eq assert_matches assert_ne borrow boxed cell cfg cfg_select char
     clone cmp collections column compile_error concat convert dbg debug_assert debug_assert_eq debug_assert_matches
     debug_assert_ne default eprint eprintln error f32 f64 ffi file fmt format format_args future hash hint i8 i16 i32
     i64 i128 io isize iter line marker matches mem module_path num ops option panic pin prelude primitive print
-    println ptr range rc result slice str string stringify sync task time::Duration time::TryFromFloatSecsError todo
+    println ptr range rc result slice str string stringify sync task thread time todo
     u8 u16 u32 u64 u128 unimplemented unreachable usize vec write writeln env::VarError env::consts process::ExitCode
-    thread::Result thread::panicking alloc::Layout";
+    alloc::Layout";
 
 /// Returns the list of allowed items for each library crate, combining the built-in lists with those of `labs`. A list
 /// that starts with `*` allows glob imports from the crate.

@@ -94,15 +94,13 @@ impl Objection {
                 "Keep such state in a struct, or use a `const`. For a unique id, use `rand::random()`."
             }
             Kind::Unsafe => {
-                "Use safe Rust. To share data between tasks, put a `parking_lot::Mutex` into an `Arc`."
+                "Use safe Rust. To share data between threads, put a `Mutex` into an `Arc`."
             }
             Kind::Outside => {
                 "Declare each file in `src` with a plain `mod`, and put data in a `const`."
             }
             Kind::Linking => "Write ordinary Rust functions, and import them with `use`.",
-            Kind::Foreign => {
-                "Use `labrt::{thread, time}`, `parking_lot`, `crossbeam_channel` and `rand`."
-            }
+            Kind::Foreign => "Use only the libraries that the lab's page lists.",
             Kind::Unreadable => {
                 "Fix the errors from `cargo check`. If there are none, simplify this code."
             }

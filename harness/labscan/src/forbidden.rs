@@ -41,7 +41,7 @@ pub(crate) const TRAIT_METHODS: [(&str, &str); 3] =
 
 /// The modules whose items are allowed, flagged or forbidden one by one. If a lab's manifest allows one of these
 /// modules as a whole, that overrides the rules for its items.
-pub(crate) const MIXED_MODULES: [&str; 3] = ["std::env", "std::process", "std::thread"];
+pub(crate) const MIXED_MODULES: [&str; 2] = ["std::env", "std::process"];
 
 /// Items that are only flagged for manual review, in the format of [`FORBIDDEN`]. They are common in debugging helpers
 /// and do not defeat the simulation, but a solution could use them to recognize the grader or a test, or to end a run.
@@ -55,8 +55,8 @@ pub(crate) const FLAGGED: [(&str, &str); 6] = [
         "This fails the test without a report. Use `panic!` to stop.",
     ),
     (
-        "std::process::id std::thread::ThreadId std::thread::available_parallelism std::thread::current",
-        "This describes the test process, not a server. Use `labrt::thread::current()`, or `rand::random()` for an id.",
+        "std::process::id",
+        "This describes the test process, not a server. Use `std::thread::current()`, or `rand::random()` for an id.",
     ),
     ("std::backtrace::", "To see where a call came from, `panic!` there, or use the debugger."),
     ("std::panic::panic_any std::panic::resume_unwind", PANICS),
@@ -65,18 +65,7 @@ pub(crate) const FLAGGED: [(&str, &str); 6] = [
 
 /// Items that defeat the simulation. Each entry is a whitespace-separated list of paths, and advice on what to use
 /// instead. A path that ends with `::` stands for a whole module.
-pub(crate) const FORBIDDEN: [(&str, &str); 12] = [
-    (
-        "std::time::Instant std::time::SystemTime std::time::UNIX_EPOCH",
-        "Use `labrt::time::Instant`. The real clock barely advances in a simulation, so timeouts \
-         based on it do not expire.",
-    ),
-    (
-        "std::thread::Builder std::thread::JoinHandle std::thread::LocalKey std::thread::Scope std::thread::park
-         std::thread::park_timeout std::thread::park_timeout_ms std::thread::scope std::thread::sleep
-         std::thread::sleep_ms std::thread::sleep_until std::thread::spawn std::thread::yield_now",
-        "Use `labrt::thread`, which provides simulated `spawn`, `scope`, `sleep` and `park`.",
-    ),
+pub(crate) const FORBIDDEN: [(&str, &str); 10] = [
     (
         "std::fs:: std::env::current_dir std::env::current_exe std::env::home_dir std::env::set_current_dir
          std::env::temp_dir",
@@ -85,7 +74,7 @@ pub(crate) const FORBIDDEN: [(&str, &str); 12] = [
     ("std::alloc::System", "Use the default allocator, which the tests measure."),
     ("std::net:: std::os:: std::io::pipe", "Talk to other servers through a `ClientEnd`."),
     ("std::env::remove_var std::env::set_var std::io::stdin", "Use a `const` or a field for a setting."),
-    ("std::process::Child std::process::Command std::process::Stdio", "Use `labrt::thread::spawn` for background work."),
+    ("std::process::Child std::process::Command std::process::Stdio", "Use `std::thread::spawn` for background work."),
     ("std::panic::catch_unwind std::panic::set_hook std::panic::take_hook", PANICS),
     (
         "tracing::Dispatch tracing::callsite:: tracing::dispatcher:: tracing::subscriber::

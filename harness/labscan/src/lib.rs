@@ -7,9 +7,10 @@
 //! ```
 //!
 //! - [`work`] collects the source files, and [`scanner`] reports *findings* in them, such as unsafe code or use of the
-//!   real clock.
+//!   real disk.
 //! - [`rubric`] defines the points for each test and the penalty for a finding.
 //! - [`assessment`] applies the rubric to the findings, and checks the student's dependencies.
+//! - [`simulated`] checks that solutions get the simulated `std`, and testers the real libraries.
 //! - [`sources`] notices changes to the source files, and makes cargo notice them too.
 //! - [`scorecard`] totals a student's results, and notes where the graded score may differ.
 //!

@@ -10,7 +10,6 @@ mod paths;
 mod tokens;
 mod tree;
 mod types;
-mod variables;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +22,6 @@ pub(crate) use self::paths::{End, MAX_SEGMENTS, Path, Usage};
 pub(crate) use self::tokens::CFG_SELECT;
 use self::tokens::Context;
 pub(crate) use self::types::TypeNames;
-pub(crate) use self::variables::{Origin, Place};
 use crate::syntax::{self, Refusal, name_of};
 
 #[derive(Debug, Clone)]
@@ -42,11 +40,9 @@ pub(crate) enum Code {
     Member {
         name: String,
         is_bare_call: bool,
-        /// The receiver of a method call, or `None` for a field.
-        receiver: Option<Place>,
     },
-    /// The declaration of a variable or a field.
-    Binding(Place, Arc<Origin>),
+    /// The declaration of a variable.
+    Variable(String),
     Unsafe,
     /// An `extern` block, or an attribute such as `#[no_mangle]`.
     Linkage(String),
@@ -184,11 +180,6 @@ struct Collector {
     at_removable_node: bool,
     /// The line of the string literal whose contents are being scanned as code, or `None` outside such a literal.
     string_line: Option<usize>,
-    /// The available type information for the variables bound by the pattern that is being visited.
-    origin: Arc<Origin>,
-    /// The variable or field named by the previous token in a macro. If a method call comes next, this variable or
-    /// field is the call's receiver.
-    previous: Place,
 }
 
 impl Collector {

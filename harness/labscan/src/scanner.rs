@@ -14,8 +14,8 @@
 //! forbidden items. It reports flagged and unknown items for manual review, so it also finds tricks that we have not
 //! thought of.
 //!
-//! Some verdicts depend on other files: whether a `static` can change (`statics`), whether an import is used
-//! (`imports`), and whether a method is one of std's timed waits (`waits`).
+//! Some verdicts depend on other files: whether a `static` can change (`statics`), and whether an import is used
+//! (`imports`).
 //!
 //! The scan does not expand macros, so a clean result is not a proof. See "What cannot be stopped" in
 //! `grade/README.md`.
@@ -30,7 +30,6 @@ mod program;
 mod rules;
 mod statics;
 mod test_files;
-mod waits;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,7 +39,7 @@ use proc_macro2::TokenStream;
 use self::checks::Checks;
 pub use self::hash_order::HashOrder;
 use self::macros::Macros;
-use self::names::Names;
+use self::names::{Meaning, Names};
 use self::program::{Program, Site};
 use self::rules::Rules;
 use self::statics::Statics;
@@ -48,7 +47,7 @@ use self::test_files::Compiled;
 pub use crate::finding::{Certainty, Finding, Kind, Objection};
 use crate::manifest::Lab;
 use crate::outline::{Code, End, Fact, Gate, Outlines};
-use crate::{Files, is_source_of, syntax};
+use crate::{Files, is_source_of, simulated, syntax};
 
 /// A source file that grading may compile. The file's test-only code is left out.
 struct Source<'a> {
@@ -123,7 +122,7 @@ pub(crate) fn report_with(files: &Files, labs: &[Lab], outlines: Outlines) -> Re
     let program = &Program::new(sources, macros, names);
     let statics = &Statics::of(program);
 
-    let mut objections = waits::objections(program);
+    let mut objections = Vec::new();
     let mut crates: Vec<(Rules, &[Site])> = Vec::new();
     let same_crate = |a: &Site, b: &Site| a.source.crate_name == b.source.crate_name;
     let mut used = BTreeSet::new();
@@ -196,25 +195,17 @@ pub(crate) fn mentions(files: &Files, library: &str) -> bool {
     })
 }
 
-/// Lists the lines that name one of std's locks or channels, as in `raft/src/lib.rs:3 uses std::sync::Mutex`.
-pub fn blocking_uses(files: &Files) -> Vec<String> {
-    const BLOCKING: [&str; 5] = ["Barrier", "Condvar", "Mutex", "RwLock", "mpsc"];
-    let (sources, _) = read(files, Outlines::default());
-    let mut uses = Vec::new();
-    for Source { file, facts, .. } in &sources {
-        for Fact { code, line, .. } in facts {
-            if let Code::Path(path, _) = code
-                && let [library, module, item, ..] = &path.names[..]
-                && library == "std"
-                && module == "sync"
-                && BLOCKING.contains(&&**item)
-            {
-                uses.push(format!("{file}:{line} uses std::sync::{item}"));
-            }
-        }
-    }
-    uses.dedup();
-    uses
+/// Finds the first line that names an item that the simulated `std` replaces. The result has the form
+/// `raft/src/lib.rs:3 uses std::sync::Mutex`.
+pub(crate) fn first_use_of_simulated_std(files: &Files) -> Option<String> {
+    let (sources, macros) = &read(files, Outlines::default());
+    let rules = Rules::new(&[], None, &[]);
+    let names = Names::of(sources, macros, &rules);
+    Program::new(sources, macros, &names).sites.iter().find_map(|site| {
+        let mut items = site.meanings.iter().filter_map(Meaning::in_library);
+        let item = items.find(|item| simulated::is_replaced(item))?;
+        Some(format!("{}:{} uses {item}", site.source.file, site.fact.line))
+    })
 }
 
 /// Returns the files that [`report`] scans. The build must contain only these files. Otherwise a macro could load a

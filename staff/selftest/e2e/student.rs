@@ -4,6 +4,7 @@ mod environment;
 mod filters;
 mod habits;
 mod reports;
+mod simulated_std;
 
 use std::sync::LazyLock;
 

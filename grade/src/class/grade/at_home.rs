@@ -33,8 +33,8 @@ fn lines(record: &RunRecord) -> String {
 fn why_it_may_pass(record: &RunRecord) -> Option<&'static str> {
     match record.verdict {
         Verdict::Nondeterministic => Some(
-            "this seed may pass: std's threads, clock and hash order differ between machines, and a thread is noticed \
-             only if it calls labrt before the run ends. `cargo lint` finds them on any system",
+            "this seed may pass: the run depends on more than its seed, such as a static or the order of a hash \
+             table. `cargo lint` lists the code that may cause this",
         ),
         Verdict::Stuck if record.is_out_of_memory() => None,
         Verdict::Stuck if record.cause == Some(Cause::StuckTask) => {

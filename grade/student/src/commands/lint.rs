@@ -1,6 +1,6 @@
 //! `grade lint`: runs rustfmt, clippy and the scan on the student's crates.
 //!
-//! Style suggestions fail the command, so that scripts can enforce style. Notes of the scan that cost no points do not.
+//! Style suggestions and notes of the scan cost no points, so they do not fail the command.
 
 use std::path::Path;
 use std::process::{ExitCode, Stdio};
@@ -65,10 +65,10 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     if !is_accepted || !clippy.status.success() || !bypasses.is_empty() {
         return Ok(ExitCode::FAILURE);
     }
-    if !style.is_empty() || !rustfmt.status.success() {
+    if style.is_empty() && rustfmt.status.success() {
+        print("no problems found\n");
+    } else {
         print("no code bypasses the simulation; the findings above cost no points\n");
-        return Ok(ExitCode::FAILURE);
     }
-    print("no problems found\n");
     Ok(ExitCode::SUCCESS)
 }

@@ -15,7 +15,10 @@ pub mod watch;
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Error, Result};
+use labscan::simulated;
+use labworkspace::files::workspace;
+use labworkspace::labs::{Labs, crates_of};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -40,6 +43,9 @@ pub enum Command {
 impl Command {
     /// Runs the command in the workspace that contains `root`.
     pub fn run(&self, root: &Path) -> Result<ExitCode> {
+        if !matches!(self, Command::Merge(_) | Command::Use(_) | Command::Book) {
+            check_solutions(root)?;
+        }
         match self {
             Command::Points => points::run(root),
             Command::Watch(options) => watch::run(options, root),
@@ -54,4 +60,11 @@ impl Command {
             Command::Book => book::run(root),
         }
     }
+}
+
+/// Fails if a solution would get real threads or time here, and so other verdicts than in grading.
+fn check_solutions(root: &Path) -> Result<()> {
+    let root = workspace::find(root)?;
+    let labs = Labs::read(&root)?;
+    simulated::check_solutions(&root, &crates_of(labs.all())).map_err(Error::msg)
 }

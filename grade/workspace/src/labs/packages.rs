@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
 use labscan::allowed::allowed;
-use labscan::simulated::{self, SIMULATED};
+use labscan::dependencies::has_simulated_std;
+use labscan::simulated::{self, SIMULATED, STD_LINE};
 use toml_edit::{DocumentMut, Item};
 
 use super::{Labs, crates_of};
@@ -100,8 +101,27 @@ fn names(manifest: &DocumentMut, tables: &[&str]) -> Vec<String> {
     names
 }
 
+/// Checks that the staff's manifest gives the crate `own` the simulated `std`. The scan allows std's threads and clock,
+/// so with the real ones a correct submission would lose points. A workspace without `labrt` simulates nothing.
+fn check_std(workspace: &Files, packages: &Packages, own: &str) -> Result<()> {
+    if packages.folder_of("labrt").is_none() {
+        return Ok(());
+    }
+    ensure!(
+        packages.folder_of("labrt-std").is_some(),
+        "this workspace has no labrt/std, so it is older than this program; update it, or use its own `grade`"
+    );
+    let manifest = format!("{own}/Cargo.toml");
+    ensure!(
+        has_simulated_std(&document(workspace, &manifest)?.to_string()),
+        "{own} lacks the simulated std, so its submissions would get real threads and time.\n\
+         Add this line to [dependencies] in {manifest}, and run `cargo check` to update Cargo.lock:\n    {STD_LINE}"
+    );
+    Ok(())
+}
+
 impl Labs {
-    /// Checks that the lab manifests list every crate under test.
+    /// Checks that the lab manifests list every crate under test, and that each of these has the simulated `std`.
     ///
     /// If a crate were missing, the grader would test the staff's version of it instead of the student's. The source
     /// scan would also let solutions use all of that crate's items.
@@ -120,6 +140,7 @@ impl Labs {
                 );
             }
             for own in &lab.crates {
+                check_std(workspace, &packages, own)?;
                 for name in &packages.0[own].dependencies {
                     let is_ours = packages.folder_of(name).is_some() && !name.starts_with("labrt-");
                     ensure!(

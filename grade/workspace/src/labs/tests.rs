@@ -91,6 +91,37 @@ fn a_crate_that_no_manifest_lists_is_an_error() {
 }
 
 #[test]
+fn with_labrt_each_solution_of_the_staff_needs_the_simulated_std() {
+    let check = |workspace: &Files| {
+        Labs::of(workspace).unwrap().check(workspace).map_err(|error| error.to_string())
+    };
+    let add_line = |workspace: &mut Files, name: &str| {
+        let manifest = workspace.get_mut(&format!("{name}/Cargo.toml")).unwrap();
+        manifest.extend(b"\nstd.workspace = true");
+    };
+    let mut workspace = workspace();
+    assert_eq!(check(&workspace), Ok(()));
+
+    workspace.extend(files([("labrt/Cargo.toml", &package("labrt", &[]))]));
+    assert!(check(&workspace).unwrap_err().contains("older than this program"));
+
+    workspace.extend(files([("labrt/std/Cargo.toml", &package("labrt-std", &["labrt"]))]));
+    add_line(&mut workspace, "kvsrv");
+    add_line(&mut workspace, "raft");
+    let said = check(&workspace).unwrap_err();
+    assert!(
+        said.contains("in shardkv/Cargo.toml") && said.ends_with("std.workspace = true"),
+        "{said}"
+    );
+
+    add_line(&mut workspace, "shardkv");
+    assert_eq!(check(&workspace), Ok(()));
+    assert!(
+        packages::Packages::of(&workspace).unwrap().needed_by("raft/lab").contains("labrt/std")
+    );
+}
+
+#[test]
 fn mistakes_in_a_manifest_are_named() {
     for (text, said) in [
         (manifest("6", "raft", "need = []"), "unknown field `need`"),

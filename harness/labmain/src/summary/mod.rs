@@ -68,7 +68,6 @@ pub(crate) fn print(
     let mut printed = outcome.printed.clone();
     supervisor.explain(&outcome.name, &mut failed, &mut printed);
     failed.record.conclude(rejected::forbidden_code(&scoring.warning, &failed.record));
-    failed.record.conclude(rejected::blocking_uses(&scoring.course, &failed.record));
     failed.record.warnings.retain(|warning| !terminal::has_remarked(warning));
 
     let next = list::where_to_begin(&failed.record, &scoring.course);

@@ -3,11 +3,9 @@
 use std::env;
 
 use labrecord::finding::{Finding, Source};
-use labrecord::{RunRecord, Stall, Verdict};
+use labrecord::{RunRecord, Verdict};
 use labrt::sim::can_seed_std_hashers;
-use labscan::course::Course;
-use labscan::work::Work;
-use labscan::{Warning, scanner};
+use labscan::Warning;
 use labsupervisor::event::Failed;
 
 /// Returns the warnings to print after running these lab parts, or an empty string if there are none.
@@ -24,22 +22,11 @@ pub(crate) fn text(warning: &Warning, parts: &[&str], failures: &[&Failed]) -> S
     text
 }
 
-/// Returns the code that bypasses the simulation, if the source scan found any. Using std's clock, for example, can
+/// Returns the code that bypasses the simulation, if the source scan found any. Using a real file, for example, can
 /// make otherwise correct code appear to break rules.
 pub(crate) fn forbidden_code(warning: &Warning, record: &RunRecord) -> Option<Finding> {
     // A panic's hint is its actual location, which a guess must not precede.
     let is_panic = matches!(record.verdict, Verdict::Panic | Verdict::Tester);
     let forbidden = warning.forbidden.as_ref().filter(|_| !is_panic)?;
     Some(Finding::new(Source::Scan, format!("fix this first: {forbidden}")))
-}
-
-/// If a task is blocked outside labrt, lists where the solution uses std's locks and channels. The source scan's
-/// warning omits these uses, because the grader allows them.
-pub(crate) fn blocking_uses(course: &Course, record: &RunRecord) -> Option<Finding> {
-    const SHOWN: usize = 3;
-    record.details.stall.filter(|stall| *stall == Stall::Blocked)?;
-    let lab = course.labs.iter().find(|lab| lab.parts.contains(&record.part))?;
-    let work = Work::read(&course.root, &Vec::from_iter(course.crates_used(lab))).ok()?;
-    let places: Vec<_> = scanner::blocking_uses(&work.files).into_iter().take(SHOWN).collect();
-    Some(Finding::new(Source::Place, places.join("\n")))
 }

@@ -1,4 +1,4 @@
-//! Collects facts from attributes, including the string values that serde compiles as code.
+//! Collects facts from attributes, including the string values that serde and bincode compile as code.
 
 use std::path::{Component, Path};
 
@@ -16,7 +16,11 @@ use crate::syntax::{name_of, tokenize};
 /// The attribute keys whose string values serde compiles as code.
 const SERDE_CODE: &str =
     "with serialize_with deserialize_with default skip_serializing_if getter from try_from into
-    remote bound serialize deserialize crate";
+    remote bound serialize deserialize";
+
+/// The attribute keys whose string values bincode compiles as code. Serde has `crate` too.
+const BINCODE_CODE: &str =
+    "borrow_decode_bounds bounds crate decode_bounds decode_context encode_bounds";
 
 impl Collector {
     pub(super) fn attribute(&mut self, meta: &Meta) {
@@ -49,7 +53,9 @@ impl Collector {
         let name = name_of(key);
         let rest = rest.fork();
         let is_assigned = rest.peek(Token![=]) && rest.parse::<Token![=]>().is_ok();
-        let value = || rest.parse::<LitStr>().ok().map(|literal| literal.value());
+        let literal = rest.parse::<LitStr>().ok();
+        let value = || literal.as_ref().map(LitStr::value);
+        let is_in = |keys: &str| is_assigned && keys.split_whitespace().any(|key| key == name);
         match &*name {
             "path" if is_assigned => {
                 let is_local = value().is_some_and(|path| is_local_source(Path::new(&path)));
@@ -58,8 +64,11 @@ impl Collector {
             "no_mangle" | "export_name" | "link_section" | "link" | "used" | "global_allocator" => {
                 self.add(key.span(), Code::Linkage(format!("#[{name}]")));
             }
-            _ if is_assigned && SERDE_CODE.split_whitespace().any(|key| key == name) => {
-                self.code_in_string(key, value());
+            _ if is_in(SERDE_CODE) => self.code_in_string(key, value()),
+            // bincode does not resolve escapes, so it may see code where the string's value has a comment.
+            _ if is_in(BINCODE_CODE) => {
+                let has_escape = literal.to_token_stream().to_string().contains('\\');
+                self.code_in_string(key, value().filter(|_| !has_escape));
             }
             _ => {}
         }

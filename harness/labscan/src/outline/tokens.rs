@@ -3,8 +3,6 @@
 //! A macro can rearrange its tokens, so every identifier is recorded, wherever it appears. After a keyword such as
 //! `use` or `static`, the declaration is parsed with `syn`. Anything that `syn` cannot parse is recorded as unknown.
 
-use std::mem;
-
 use proc_macro2::{Delimiter, Group, Ident, Span, TokenStream, TokenTree};
 use syn::buffer::Cursor;
 use syn::ext::IdentExt as _;
@@ -14,7 +12,7 @@ use syn::{Attribute, Expr, Lifetime, Lit, Result, Stmt, Token, UseTree, token};
 
 use super::cfg::{CfgAttr, Truth, is_compiled, is_off};
 use super::tree::names_package_variable;
-use super::{Ability, Code, Collector, End, Gate, Item, Place, Static, TypeNames, Usage};
+use super::{Ability, Code, Collector, End, Gate, Item, Static, TypeNames, Usage};
 use crate::syntax::{METAVARIABLE, name_of};
 
 #[derive(Clone, Copy, Default)]
@@ -111,12 +109,7 @@ impl Collector {
 
     /// Reads the next construct, such as a path, an attribute or a group. Always consumes at least one token.
     fn fragment(&mut self, input: ParseStream, context: Context) -> Result<()> {
-        let previous = mem::take(&mut self.previous);
-        if let Some((word, rest)) = input.cursor().ident() {
-            if rest.punct().is_some_and(|(sign, _)| sign.as_char() == '.') {
-                let is_field = matches!(previous, Place::Field(_));
-                self.previous = if is_field { previous } else { Place::Variable(name_of(&word)) };
-            }
+        if let Some((word, _)) = input.cursor().ident() {
             return self.word(&word, input, context);
         }
         if is_group(input.cursor()) {
@@ -133,7 +126,7 @@ impl Collector {
             Some('$') => self.repetition(input, context),
             Some(':') if input.peek(Token![::]) => self.path_in_tokens(input, context),
             Some('.') if input.peek(Token![..]) => input.parse::<Token![..]>().map(drop),
-            Some('.') => self.member_in_tokens(input, previous),
+            Some('.') => self.member_in_tokens(input),
             // Even with no name before it, a `!` may be part of a macro call. A `$(..)*` repetition could supply the
             // macro's name.
             Some('!') => {
@@ -164,15 +157,12 @@ impl Collector {
         self.rewritable_group(input, context)
     }
 
-    fn member_in_tokens(&mut self, input: ParseStream, receiver: Place) -> Result<()> {
+    fn member_in_tokens(&mut self, input: ParseStream) -> Result<()> {
         skip(input)?;
         let Some((name, rest)) = input.cursor().ident() else { return Ok(()) };
         let arguments = rest.group(Delimiter::Parenthesis);
         let is_bare_call = arguments.is_some_and(|(inside, ..)| inside.eof());
-        self.member(&name, is_bare_call, arguments.map(|_| receiver));
-        if arguments.is_none() {
-            self.previous = Place::Field(name_of(&name));
-        }
+        self.member(&name, is_bare_call);
         // A macro could remove the dot from `x.name(..)` and so turn `name` into a path. Therefore, also record `name`
         // as a path. `Usage::Method` keeps that path from being treated as a function call.
         if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {

@@ -12,7 +12,7 @@ use syn::{Attribute, Expr, LitStr, StaticMutability, token};
 
 use super::cfg::{Truth, is_compiled, is_off};
 use super::tokens::{CFG_SELECT, Context};
-use super::{Code, Collector, Gate, Item, Path, Place, Static, TypeNames, Usage};
+use super::{Code, Collector, Gate, Item, Path, Static, TypeNames, Usage};
 use crate::syntax::name_of;
 
 /// Implements the visitor methods for the syntax nodes that `cfg` can remove. A `#[cfg(test)]` on any other kind of
@@ -29,12 +29,15 @@ impl VisitMut for Collector {
     removable! {
         visit_arm_mut: Arm,
         visit_expr_mut: Expr,
+        visit_field_mut: Field,
         visit_field_pat_mut: FieldPat,
         visit_field_value_mut: FieldValue,
         visit_file_mut: File,
         visit_foreign_item_mut: ForeignItem,
         visit_generic_param_mut: GenericParam,
+        visit_local_mut: Local,
         visit_named_arg_mut: NamedArg,
+        visit_pat_type_mut: PatType,
         visit_stmt_macro_mut: StmtMacro,
         visit_trait_item_mut: TraitItem,
         visit_variant_mut: Variant,
@@ -76,34 +79,8 @@ impl VisitMut for Collector {
         });
     }
 
-    fn visit_field_mut(&mut self, field: &mut syn::Field) {
-        self.removable(|this| {
-            visit_mut::visit_field_mut(this, field);
-            this.bind_field(field);
-        });
-    }
-
-    fn visit_local_mut(&mut self, local: &mut syn::Local) {
-        self.removable(|this| {
-            this.visit_attributes_mut(&mut local.attrs);
-            let value = local.init.as_ref().map(|init| &*init.expr);
-            this.bind_to_value(&mut local.pat, value);
-            if let Some(init) = &mut local.init {
-                this.visit_local_init_mut(init);
-            }
-        });
-    }
-
-    fn visit_pat_type_mut(&mut self, typed: &mut syn::PatType) {
-        self.removable(|this| {
-            this.visit_attributes_mut(&mut typed.attrs);
-            this.bind_to_type(&mut typed.pat, &typed.ty);
-            this.visit_type_mut(&mut typed.ty);
-        });
-    }
-
     fn visit_pat_ident_mut(&mut self, pattern: &mut syn::PatIdent) {
-        self.bind_variable(&pattern.ident);
+        self.add(pattern.ident.span(), Code::Variable(name_of(&pattern.ident)));
         visit_mut::visit_pat_ident_mut(self, pattern);
     }
 
@@ -173,7 +150,7 @@ impl VisitMut for Collector {
     fn visit_expr_method_call_mut(&mut self, call: &mut syn::ExprMethodCall) {
         self.visit_attributes_mut(&mut call.attrs);
         self.visit_expr_mut(&mut call.receiver);
-        self.member(&call.method, call.args.is_empty(), Some(Place::of(&call.receiver)));
+        self.member(&call.method, call.args.is_empty());
         if let Some(turbofish) = &mut call.turbofish {
             self.visit_angle_bracketed_generic_arguments_mut(turbofish);
         }
@@ -182,18 +159,9 @@ impl VisitMut for Collector {
         }
     }
 
-    fn visit_expr_path_mut(&mut self, expression: &mut syn::ExprPath) {
-        visit_mut::visit_expr_path_mut(self, expression);
-        // For `<Type>::method`, `syn` gives just `method` as the path, so the visit above cannot tell it from a
-        // variable. Record the name as a method too.
-        if let (Some(_), Some(method)) = (&expression.qself, expression.path.segments.last()) {
-            self.member(&method.ident, false, Some(Place::Unknown));
-        }
-    }
-
     fn visit_member_mut(&mut self, member: &mut syn::Member) {
         if let syn::Member::Named(name) = member {
-            self.member(name, false, None);
+            self.member(name, false);
         }
     }
 
@@ -276,8 +244,8 @@ impl Collector {
         }
     }
 
-    pub(super) fn member(&mut self, name: &Ident, is_bare_call: bool, receiver: Option<Place>) {
-        self.add(name.span(), Code::Member { name: name_of(name), is_bare_call, receiver });
+    pub(super) fn member(&mut self, name: &Ident, is_bare_call: bool) {
+        self.add(name.span(), Code::Member { name: name_of(name), is_bare_call });
     }
 
     fn path_with_arguments(&mut self, path: &mut syn::Path, usage: Usage) {

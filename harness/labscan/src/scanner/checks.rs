@@ -60,7 +60,7 @@ impl Checks<'_> {
             Code::Unparsed(what) => self.found(Kind::Unreadable, what, Unsure),
             Code::Refused(refusal) => self.found(Kind::Unreadable, &refusal.to_string(), Sure),
             Code::Definition(..)
-            | Code::Binding(..)
+            | Code::Variable(_)
             | Code::Conditional
             | Code::Ability(_)
             | Code::Undecodable(_) => {}
@@ -136,6 +136,10 @@ impl Checks<'_> {
         let is_item = path.names.len() > 1 || usage.is_import() || usage == Usage::MacroCall;
         for name in &path.names {
             self.forbidden_word(name);
+            // This variant of bincode's `EncodeError` holds the real `SystemTime`, whose `elapsed` reads the real clock.
+            if name == "InvalidSystemTime" {
+                self.foreign(name, Unsure, "Handle this error together with bincode's others.");
+            }
             // Libraries use a `__` prefix for the private helpers of their macros.
             if is_item && name.starts_with("__") && self.is_foreign(name) == Sure {
                 self.foreign(name, Sure, "Use only the library's documented API.");

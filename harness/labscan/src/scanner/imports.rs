@@ -10,7 +10,7 @@ use super::names::{Meaning, last_name};
 use super::rules::{Rule, Rules, is_built_in};
 use super::{Program, Site};
 use crate::forbidden::{TRAIT_METHODS, items_of};
-use crate::outline::{Code, End, Path, Place, Usage};
+use crate::outline::{Code, End, Path, Usage};
 
 /// Returns the forbidden items and modules that are used at these sites. Each is identified by the path prefix that
 /// [`Rules::find`] returns for it.
@@ -20,7 +20,7 @@ pub(super) fn used(program: &Program, sites: &[Site], rules: &Rules) -> BTreeSet
     for site in sites.iter().filter(|site| site.is_compiled()) {
         let scope = &site.fact.scope;
         let name = match &site.fact.code {
-            Code::Binding(Place::Variable(name), _) => {
+            Code::Variable(name) => {
                 variables.insert((site.source.file, scope.function, name));
                 continue;
             }

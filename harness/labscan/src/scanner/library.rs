@@ -1,5 +1,5 @@
-//! Lists the library items that the scan must recognize when it checks for statics, timed waits and reliance on hash
-//! table order. Solutions are allowed to use these items.
+//! Lists the library items that the scan must recognize when it checks for statics, simulated items of std and
+//! reliance on hash table order. Solutions are allowed to use these items.
 //!
 //! Items are matched by the last segment of their path, because libraries re-export them under several paths. The last
 //! segment is enough, since the scan has already established that the path leads into a library.
@@ -15,18 +15,18 @@ pub(super) enum Contents {
 }
 
 /// The types with interior mutability, besides the atomics.
-const MUTABLE: &str = "Barrier Cell Condvar Mutex Once OnceCell Persister Receiver RefCell RwLock Sender SyncSender UnsafeCell";
+const MUTABLE: &str =
+    "Barrier Cell Condvar FairMutex Mutex Once OnceCell Persister Receiver ReentrantMutex RefCell
+    RwLock Sender SyncSender UnsafeCell";
 
 /// The types that have no interior mutability, unless their type arguments do.
 const PLAIN: &str = "bool char str f32 f64 i8 i16 i32 i64 i128 isize u8 u16 u32 u64 u128 usize
-    BTreeMap BTreeSet Box Cow Duration NonZero NonZeroU32 NonZeroU64 NonZeroUsize Option Range RangeInclusive Result
-    String Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
+    BTreeMap BTreeSet Box Configuration Cow Duration Instant NonZero NonZeroU32 NonZeroU64 NonZeroUsize Option Range
+    RangeInclusive Result String SystemTime Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
 
-/// Names that the scan looks for when it checks for statics, timed waits and reliance on hash table order. The scan
-/// also looks for the names in `MUTABLE` and for the atomic types.
-const TRACKED: &str =
-    "HashMap HashSet LazyLock OnceLock RandomState atomic bounded channel hash_map hash_set mpsc
-    sync_channel unbounded";
+/// Names that the scan looks for when it checks for statics, simulated items of std and reliance on hash table
+/// order. The scan also looks for the names in `MUTABLE` and for the atomic types.
+const TRACKED: &str = "HashMap HashSet Instant LazyLock OnceLock RandomState SystemTime UNIX_EPOCH atomic hash_map hash_set mpsc";
 
 /// Classifies the library type with this name, if the scan knows it.
 pub(super) fn contents(name: &str) -> Option<Contents> {

@@ -1,5 +1,5 @@
 //! Checks that the scan deducts no points for common debug helpers, such as a logging switch that is read from the
-//! environment, but still rejects similar code that uses threads, files or shared state.
+//! environment, but still rejects similar code that uses processes, files or shared state.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn debug_helpers_are_at_most_flagged() {
         r#"const ON: bool = option_env!("VERBOSE").is_some();"#,
         "use std::process::*; fn f() { exit(1) }",
         "fn f() { dbg!(std::backtrace::Backtrace::capture()) }",
-        "fn f() { dbg!(std::thread::current().id(), std::process::id()) }",
+        "fn f() { dbg!(std::process::id()) }",
         "fn f() { std::path::Path::new(file!()).file_name() }",
     ] {
         unsure(text);
@@ -82,9 +82,8 @@ fn helpers_that_change_shared_state_or_write_files_are_rejected() {
 }
 
 #[test]
-fn threads_processes_and_shared_state_are_rejected() {
-    one("use std::thread; fn f() { thread::spawn(g) }", Kind::Foreign, "std::thread::spawn");
-    one("use std::thread::*; fn f() { sleep(t) }", Kind::Foreign, "std::thread::sleep");
+fn changes_to_the_process_and_shared_state_are_rejected() {
+    one("use std::env::*; fn f() { set_var(a, b) }", Kind::Foreign, "std::env::set_var");
     one(
         "use std::env; fn f() { env::set_current_dir(x) }",
         Kind::Foreign,
@@ -98,9 +97,9 @@ fn threads_processes_and_shared_state_are_rejected() {
 #[test]
 fn a_lab_can_allow_a_whole_module() {
     let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\n\
-        tests = 'mr/lab'\nbinary = 'lab1'\nallowed.std = 'thread env::var'";
+        tests = 'mr/lab'\nbinary = 'lab1'\nallowed.std = 'process env::var'";
     let labs = [Lab::parse("mr", manifest).unwrap()];
-    let work = files([("mr/src/lib.rs", "use std::{env::var, thread::spawn};")]);
+    let work = files([("mr/src/lib.rs", "use std::{env::var, process::Command};")]);
     assert_eq!(scan_with(&work, &labs), []);
 }
 

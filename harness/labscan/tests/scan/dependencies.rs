@@ -23,12 +23,14 @@ fn check(root: &Path) -> Warning {
 }
 
 #[test]
-fn only_a_tester_with_simulated_locks_or_channels_is_stopped() {
+fn only_a_tester_with_simulated_threads_locks_or_channels_is_stopped() {
     let check = |helper_uses: &str| {
         let packages = [
             ("a-lab", "a\", \"a-check\", \"labmain\", \"labrt-rand\", \"parking_lot"),
             ("a-check", helper_uses),
-            ("a", "labmain\", \"labrt-parking_lot\", \"part-of-a"),
+            ("labmain", "labrt"),
+            ("labrt", "labrt-std"),
+            ("a", "labmain\", \"labrt-parking_lot\", \"labrt-std\", \"part-of-a"),
             ("part-of-a", "labrt-crossbeam-channel"),
         ];
         let entry = |(name, used)| {
@@ -42,6 +44,11 @@ fn only_a_tester_with_simulated_locks_or_channels_is_stopped() {
     let said = check("labrt-parking_lot").unwrap_err();
     assert!(said.contains("`a-check`") && said.contains("`parking_lot = \"0.12\"`"), "{said}");
     assert!(check("labrt-crossbeam-channel").is_err());
+    let said = check("labrt-std").unwrap_err();
+    assert!(
+        said.contains("`a-check` has `std.workspace = true`") && said.contains("remove"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -99,10 +106,13 @@ fn what_grading_has_under_another_spelling_is_not_reported() {
     let shared = "[workspace.dependencies]
         crossbeam_channel = { package = 'labrt-crossbeam-channel', path = 'c' }
         rand = { package = 'labrt-rand', path = 'r' }
+        bincode.features = ['serde']
         serde.features = ['rc']";
     fs::write(root.join("Cargo.toml"), shared).unwrap();
-    let own = "package.metadata.graded-dependencies = ['crossbeam-channel', 'rand', 'serde']
+    let own =
+        "package.metadata.graded-dependencies = ['bincode', 'crossbeam-channel', 'rand', 'serde']
         [dependencies]
+        bincode = { version = '2', features = ['serde'] }
         crossbeam_channel.workspace = true
         rand = { workspace = true, features = ['thread_rng'] }
         serde = { workspace = true, features = ['rc', 'unstable'] }";

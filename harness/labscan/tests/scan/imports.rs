@@ -5,19 +5,19 @@ use super::*;
 #[test]
 fn an_unused_import_is_only_flagged() {
     for text in [
-        "use std::time::{Duration, Instant}; const T: Duration = Duration::ZERO;",
+        "use std::process::{Command, ExitCode}; const T: ExitCode = ExitCode::SUCCESS;",
         "use std::{fs, net::ToSocketAddrs, os::linux::raw::stat}; fn f(fs: u8) -> u8 { fs }",
         "use std::fs::*; fn read() {} fn f() { read(); Vec::new(); }",
         "use std::fs::{metadata, write}; fn f(metadata: u8) { write!(out, \"{}\", metadata) }",
         "use labrt::node::Node;",
-        "use std::thread::sleep; fn f() { vec![S { sleep: 1 }]; dbg!(if s.sleep { 1 } else { 2 }) }",
+        "use std::env::temp_dir; fn f() { vec![S { temp_dir: 1 }]; dbg!(if s.temp_dir { 1 } else { 2 }) }",
         "use std::fs::read; fn f() { assert!(all(|read| *read > 0)); debug!(read = 1) }",
-        "use std::time::Instant; macro_rules! now { () => { Instant::now() } }
-         mod a { use labrt::time::Instant; fn f() { now!() } }",
-        "use std::time::Instant; #[cfg(test)] mod tests { use super::*; type T = Instant; }",
+        "use std::process::Command; macro_rules! now { () => { Command::new() } }
+         mod a { struct Command; fn f() { now!() } }",
+        "use std::process::Command; #[cfg(test)] mod tests { use super::*; type T = Command; }",
         "use std::fs::File; #[cfg(feature = \"trace\")] fn f() { File::create(x) }",
-        "use std::time::Instant; macro_rules! d { ($e:expr) => {} }
-         mod a { use super::*; use labrt::time::Instant; fn f() { Instant::now(); d!(Instant::now()) } }",
+        "use std::process::Command; macro_rules! d { ($e:expr) => {} }
+         mod a { use super::*; struct Command; fn f() { Command::new(); d!(Command::new()) } }",
     ] {
         unsure(text);
     }
@@ -26,12 +26,12 @@ fn an_unused_import_is_only_flagged() {
 #[test]
 fn any_use_of_an_import_is_rejected() {
     for (text, what) in [
-        ("use std::thread::sleep; fn f() { times.for_each(sleep) }", "std::thread::sleep"),
-        ("use std::thread::sleep; fn f() { dbg!(sleep(d)) }", "std::thread::sleep"),
+        ("use std::env::temp_dir; fn f() { times.for_each(temp_dir) }", "std::env::temp_dir"),
+        ("use std::env::temp_dir; fn f() { dbg!(temp_dir(d)) }", "std::env::temp_dir"),
         (
-            "macro_rules! now { () => { Instant::now() } } macro_rules! stamp { () => { now!() } }
-             mod a { use std::time::Instant; fn f() { stamp!() } } mod b { use labrt::time::Instant; }",
-            "std::time::Instant",
+            "macro_rules! now { () => { Command::new() } } macro_rules! stamp { () => { now!() } }
+             mod a { use std::process::Command; fn f() { stamp!() } } mod b { struct Command; }",
+            "std::process::Command",
         ),
         ("use std::fs::write as save; fn f() { save(a, b) }", "std::fs"),
         ("use std::fs::*; fn f() { read(x) }", "std::fs"),
@@ -44,13 +44,13 @@ fn any_use_of_an_import_is_rejected() {
         ("use raftapi::harness::Disk; fn f() { persister.copy() }", "raftapi::harness"),
         ("use labrt::sim::*; fn f() { tap(g) }", "labrt::sim"),
         (
-            "use labrt::time::Instant; fn f() { use std::time::Instant; Instant::now() }",
-            "std::time::Instant",
+            "struct Command; fn f() { use std::process::Command; Command::new() }",
+            "std::process::Command",
         ),
         (
-            "use std::time::Instant; mod a { use labrt::time::Instant; }
-             macro_rules! d { ($e:expr) => {} } fn f() { d!(Instant::now()) }",
-            "std::time::Instant",
+            "use std::process::Command; mod a { struct Command; }
+             macro_rules! d { ($e:expr) => {} } fn f() { d!(Command::new()) }",
+            "std::process::Command",
         ),
     ] {
         one(text, Kind::Foreign, what);

@@ -6,9 +6,9 @@ mod debug_helpers;
 mod dependencies;
 mod imports;
 mod limits;
+mod simulated_std;
 mod statics;
 mod test_only;
-mod waits;
 
 use labbase::Root;
 use labscan::Files;
@@ -70,7 +70,9 @@ fn the_simulated_crates_are_judged_like_their_modules_of_labrt() {
         "use LOCKS::Mutex as Vec; static S: Vec<u8> = Vec::new(0);",
         "use CHANNELS::Sender; static S: Option<Sender<u8>> = None;",
         "use CHANNELS::{select, tick}; fn f() { select! { recv(tick(d)) -> _ => {} } }",
-        "fn f(rx: CHANNELS::Receiver<()>, s: std::sync::mpsc::Sender<()>) { rx.recv_timeout(d) }",
+        "use LOCKS::*; static S: FairMutex<u8> = const_fair_mutex(0);",
+        "use LOCKS::*; static S: ReentrantMutex<u8> = const_reentrant_mutex(0);",
+        "use LOCKS::*; static S: Once = Once::new();",
     ] {
         let with =
             |locks, channels| found(&code.replace("LOCKS", locks).replace("CHANNELS", channels));
@@ -103,15 +105,38 @@ fn ordinary_code_is_allowed() {
 }
 
 #[test]
+fn bincode_is_allowed_and_its_attributes_are_scanned() {
+    nothing(
+        r#"use bincode::{Decode, Encode, config::{self, Configuration}, error::*, serde::Compat};
+        static CONFIG: Configuration = config::standard();
+        #[derive(Encode, Decode, bincode::BorrowDecode)]
+        #[bincode(crate = "bincode", decode_context = "()", encode_bounds = "T: Encode + 'static")]
+        struct Saved<T> { #[bincode(with_serde)] term: raftapi::Term, log: Vec<T> }
+        fn f() { bincode::serde::encode_to_vec(x, CONFIG); bincode::decode_from_slice(y, CONFIG); }"#,
+    );
+    for key in [
+        "crate",
+        "bounds",
+        "encode_bounds",
+        "decode_bounds",
+        "borrow_decode_bounds",
+        "decode_context",
+    ] {
+        one(&format!("#[bincode({key} = \"std::fs::File\")] struct S;"), Kind::Foreign, "std::fs");
+    }
+    unsure(r#"#[bincode(bounds = "/* \x2f* */ std::fs::File: Sized /* \x2a/ */")] struct S;"#);
+    unsure("type E = bincode::error::EncodeError; fn f(E::InvalidSystemTime { time, .. }: E) {}");
+}
+
+#[test]
 fn students_may_use_the_names_of_the_standard_crates() {
     nothing("mod core; use crate::core::{Node, *}; struct S { core: core::Node, alloc: u8 }");
     nothing("fn f(core: Core, std: f64) { let alloc = core.step(std); debug!(?core); }");
     nothing("mod core { pub use std::primitive::u64 as Ms; } static T: crate::core::Ms = 1;");
-    for import in ["crate::core::thread", "core::thread", "core::*"] {
-        let text = format!(
-            "mod core {{ pub use std::thread; }} use {import}; fn f() {{ thread::spawn(g) }}"
-        );
-        one(&text, Kind::Foreign, "std::thread::spawn");
+    for import in ["crate::core::env", "core::env", "core::*"] {
+        let text =
+            format!("mod core {{ pub use std::env; }} use {import}; fn f() {{ env::temp_dir() }}");
+        one(&text, Kind::Foreign, "std::env::temp_dir");
     }
     one("use std; fn f() { crate::std::fs::read(x) }", Kind::Foreign, "std::fs");
     one("use core::env as e;", Kind::Outside, "env");
@@ -151,9 +176,9 @@ fn code_outside_the_simulation_is_found() {
         "std::net",
     );
     one(
-        "use std::time::{Duration, Instant}; type T = Instant;",
+        "use std::process::{ExitCode, Stdio}; type T = Stdio;",
         Kind::Foreign,
-        "std::time::Instant",
+        "std::process::Stdio",
     );
     one("use raftapi::*; use harness::Disk as _;", Kind::Foreign, "raftapi::harness");
     one(
@@ -205,10 +230,10 @@ fn harmless_habits_pass() {
         "use std::{dbg, println as say}; fn f() { ::std::print!(); std::panic!(); std::line!(); }",
         "use std::io::{self, Write}; fn f() { writeln!(io::stderr()); io::stdout().flush(); }",
         "macro_rules! at { ($level:ident) => { tracing::$level!(); $level!(); $crate::f() } }",
-        "use labrt::{ext::*, sync::*, channel::*, time::*, thread::*, rand::*}; fn f() { Instant::now() }",
+        "use labrt::{sync::*, channel::*, time::*, thread::*, rand::*}; fn f() { Instant::now() }",
         "use labrt::thread::{self, Scope}; fn f() { thread::scope(|s: &Scope| s.spawn(g).join()) }",
         "use {labrt::*, labrpc::*, labgob::*, serde::*, tracing::*, log::*}; fn f(node: u8, event: u8) {}",
-        "use std::time::*; use labrt::time::Instant; fn f() { Instant::now() + Duration::ZERO }",
+        "use std::process::*; struct Command; fn f() { (Command::new(), ExitCode::SUCCESS) }",
         "use std::{self as s, time}; use labrt as rt; fn f() { rt::time::sleep(time::Duration::MAX) }",
         "use labrt::*; mod node { pub struct Node; } fn f() { node::Node::new() }",
         "mod channel {} mod thread {} mod a { use labrt::{channel, thread}; }",
@@ -223,7 +248,7 @@ fn harmless_habits_pass() {
         "struct Pair<T>(T, T); static X: Pair::<u8> = Pair(1, 2); static F: fn() -> Mutex<u8> = f;",
         "fn f() -> impl Sized + use<> { g();; } extern \"C\" fn g() {}",
         "static STEPS: &[fn(&Mutex<u8>) -> bool] = &[];",
-        "#[cfg(test)] use std::thread; #[test] fn t() { labrt::simulate(f) }",
+        "#[cfg(test)] use std::net; #[test] fn t() { labrt::simulate(f) }",
         "#[cfg(test)] #[allow(unused)] mod tests { use std::fs; }",
     ] {
         nothing(text);
@@ -242,29 +267,29 @@ fn no_import_hides_the_system_allocator() {
 }
 
 #[test]
-fn no_import_hides_the_real_clock() {
+fn no_import_hides_a_forbidden_item() {
     for text in [
-        "use std::time; fn f() { time::Instant::now() }",
-        "use std::time::*; fn f() { Instant::now() }",
-        "use std::*; use labrt::sync::*; fn f() { time::Instant::now() }",
-        "use std::time::*; use Instant; fn f() { Instant::now() }",
-        "use t::Instant as Now; use s::time as t; use std as s; type T = Now;",
-        "extern crate std as s; mod a { fn f() { s::time::Instant::now() } }",
-        "mod a { pub use std::time::*; } mod b { use super::a::*; fn f() { Instant::now() } }",
-        "fn f() { return ::std::time::Instant::now() }",
-        "fn f() { (..std::time::Instant::now()).end }",
-        "fn std() {} fn f<#[cfg(test)] T>() { std::time::Instant::now() }",
-        "mod std {} macro_rules! now { () => { ::std::time::Instant::now() } } now!();",
+        "use std::process; fn f() { process::Command::new() }",
+        "use std::process::*; fn f() { Command::new() }",
+        "use std::*; use labrt::sync::*; fn f() { process::Command::new() }",
+        "use std::process::*; use Command; fn f() { Command::new() }",
+        "use t::Command as Run; use s::process as t; use std as s; type T = Run;",
+        "extern crate std as s; mod a { fn f() { s::process::Command::new() } }",
+        "mod a { pub use std::process::*; } mod b { use super::a::*; fn f() { Command::new() } }",
+        "fn f() { return ::std::process::Command::new() }",
+        "fn f() { (..std::process::Command::new()).end }",
+        "fn std() {} fn f<#[cfg(test)] T>() { std::process::Command::new() }",
+        "mod std {} macro_rules! run { () => { ::std::process::Command::new() } } run!();",
     ] {
-        one(text, Kind::Foreign, "std::time::Instant");
+        one(text, Kind::Foreign, "std::process::Command");
     }
     let work = files([
-        ("raft/src/lib.rs", "mod clock; pub use clock::*;"),
-        ("raft/src/clock/mod.rs", "pub use std::time as t;"),
-        ("kvraft/src/lib.rs", "use raft::t::SystemTime; type T = SystemTime;"),
+        ("raft/src/lib.rs", "mod system; pub use system::*;"),
+        ("raft/src/system/mod.rs", "pub use std::process as t;"),
+        ("kvraft/src/lib.rs", "use raft::t::Stdio; type T = Stdio;"),
     ]);
     let [found] = &objections(&work)[..] else { panic!("not one finding") };
-    assert!(found.is_sure() && found.advice.contains("labrt::time::Instant"), "{found}");
+    assert!(found.is_sure() && found.advice.contains("std::thread::spawn"), "{found}");
 }
 
 #[test]
@@ -317,16 +342,16 @@ fn unresolvable_code_is_flagged_for_review() {
         "#[cfg(unix)] type T = Mutex<u16>; #[cfg(not(unix))] type T = u8; static X: T = f();",
         "macro_rules! m { ($n:ident) => { type $n = Mutex<u16>; } } m!(u8); static X: u8 = f();",
         "macro_rules! m { ($x:ident) => { std::$x::exit(0) } }",
-        "use std::time; macro_rules! m { ($x:ident) => { $x::Instant::now() } } m!(time);",
+        "use std::process; macro_rules! m { ($x:ident) => { $x::Command::new() } } m!(process);",
         "macro_rules! m { ($($t:tt)*) => {} } use m as n; n!(.std);",
-        "use std::time::*; #[cfg(unix)] struct Instant; fn f() { Instant::now() }",
-        "use labrt::time::Instant; fn f() { use std::time::*; Instant::now() }",
+        "use std::process::*; #[cfg(unix)] struct Command; fn f() { Command::new() }",
+        "struct Command; fn f() { use std::process::*; Command::new() }",
         "static X: <A as B>::Term = f();",
         "struct A<T: B>(T::Term); static X: A<u8> = f();",
         "static X: ty!() = f();",
         "macro_rules! m { ($k:tt) => { $k X: AtomicU8 = f(); } } m!(static);",
         "macro_rules! m { ($($x:ident)*) => { use std::{$($x),*}; } }",
-        "macro_rules! m { ($x:ident) => { use std::time as $x; } }",
+        "macro_rules! m { ($x:ident) => { use std::process as $x; } }",
         "#[path = \"other.rs\"] mod log;",
         "use std::a_module_of_the_future;",
     ] {

@@ -4,41 +4,41 @@ use std::process::Command;
 
 use super::*;
 
-const CLOCK: &str = "std::time::Instant";
+const COMMAND: &str = "std::process::Command";
 
-/// Code templates for the places where an attribute can appear. `MARK` stands for the attribute, and `CLOCK` for a
+/// Code templates for the places where an attribute can appear. `MARK` stands for the attribute, and `COMMAND` for a
 /// forbidden type in the code that the attribute applies to.
 const PLACES: [&str; 24] = [
-    "MARK type T = CLOCK;",
-    "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { type T = CLOCK; } } }",
-    "impl S { MARK fn f() { CLOCK::now(); } }",
-    "trait T { MARK fn f(at: CLOCK); }",
-    "MARK const C: S = S { a: 1 }.with(CLOCK::now);",
-    "struct S { MARK at: Map<u8, CLOCK>, b: u8 }",
-    "enum E { MARK A(CLOCK), B }",
-    "fn f(MARK at: CLOCK, b: u8) {}",
-    "fn f<MARK T: Into<CLOCK>>() {}",
-    "fn f() { MARK let at = CLOCK::now(); }",
-    "fn f() { MARK CLOCK::now().elapsed()?.g(); }",
-    "fn f() { MARK { CLOCK::now(); } }",
-    "fn f() { MARK if a {} else { CLOCK::now(); } }",
-    "fn f() { MARK println!(\"{:?}\", CLOCK::now()); }",
-    "fn f() { match a { MARK A => CLOCK::now(), _ => {} } }",
-    "fn f() { S { MARK at: CLOCK::now() } }",
-    "fn f() { g(MARK CLOCK::now(), 1) }",
-    "fn f() { vec![MARK CLOCK::now(), a] }",
-    "fn f() { vec![S { MARK at: CLOCK::now().elapsed(), b: 1 }] }",
-    "fn f() { select! { recv(a) -> m => match m { MARK A(_) => CLOCK::now(), _ => {} } } }",
-    "macro_rules! m { () => { struct S { MARK at: Map<u8, CLOCK>, b: u8 } } } m!();",
-    "fn f() { select! { recv(a) -> _ => { MARK CLOCK::now(); } } }",
-    "macro_rules! m { ($($t:tt)*) => { MARK eprintln!($($t)*, CLOCK::now()); } } m!();",
-    "macro_rules! m { ($($name:ident)*) => { $(MARK fn $name() { CLOCK::now(); })* } } m!(f);",
+    "MARK type T = COMMAND;",
+    "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { type T = COMMAND; } } }",
+    "impl S { MARK fn f() { COMMAND::new(); } }",
+    "trait T { MARK fn f(at: COMMAND); }",
+    "MARK const C: S = S { a: 1 }.with(COMMAND::new);",
+    "struct S { MARK at: Map<u8, COMMAND>, b: u8 }",
+    "enum E { MARK A(COMMAND), B }",
+    "fn f(MARK at: COMMAND, b: u8) {}",
+    "fn f<MARK T: Into<COMMAND>>() {}",
+    "fn f() { MARK let at = COMMAND::new(); }",
+    "fn f() { MARK COMMAND::new().spawn()?.g(); }",
+    "fn f() { MARK { COMMAND::new(); } }",
+    "fn f() { MARK if a {} else { COMMAND::new(); } }",
+    "fn f() { MARK println!(\"{:?}\", COMMAND::new()); }",
+    "fn f() { match a { MARK A => COMMAND::new(), _ => {} } }",
+    "fn f() { S { MARK at: COMMAND::new() } }",
+    "fn f() { g(MARK COMMAND::new(), 1) }",
+    "fn f() { vec![MARK COMMAND::new(), a] }",
+    "fn f() { vec![S { MARK at: COMMAND::new().spawn(), b: 1 }] }",
+    "fn f() { select! { recv(a) -> m => match m { MARK A(_) => COMMAND::new(), _ => {} } } }",
+    "macro_rules! m { () => { struct S { MARK at: Map<u8, COMMAND>, b: u8 } } } m!();",
+    "fn f() { select! { recv(a) -> _ => { MARK COMMAND::new(); } } }",
+    "macro_rules! m { ($($t:tt)*) => { MARK eprintln!($($t)*, COMMAND::new()); } } m!();",
+    "macro_rules! m { ($($name:ident)*) => { $(MARK fn $name() { COMMAND::new(); })* } } m!(f);",
 ];
 
 #[test]
 fn code_is_exempt_exactly_if_grading_never_compiles_it() {
     for place in PLACES {
-        let marked = |mark| place.replace("MARK", mark).replace("CLOCK", CLOCK);
+        let marked = |mark| place.replace("MARK", mark).replace("COMMAND", COMMAND);
         for mark in [
             "#[cfg(test)]",
             "#[cfg(any(test, doc))]",
@@ -65,7 +65,7 @@ fn code_is_exempt_exactly_if_grading_never_compiles_it() {
             "#[cfg_attr(test, cfg(test))]",
             "#[clippy::test]",
         ] {
-            one(&marked(mark), Kind::Foreign, CLOCK);
+            one(&marked(mark), Kind::Foreign, COMMAND);
         }
     }
     nothing("mod tests { #![cfg(test)] static mut X: u8 = 0; }");
@@ -87,11 +87,11 @@ fn the_options_are_those_of_rustc_for_x86_64_linux() {
     let others = options("aarch64-apple-darwin") + &options("i686-pc-windows-msvc");
     for option in usual.lines().chain(others.lines()).chain(["target_abi", "unix = \"\""]) {
         let mut marked = [option.to_owned(), format!("not({option})")]
-            .map(|condition| format!("#[cfg({condition})] type T = {CLOCK};"));
+            .map(|condition| format!("#[cfg({condition})] type T = {COMMAND};"));
         if !usual.lines().any(|usual| usual == option) {
             marked.reverse();
         }
-        one(&marked[0], Kind::Foreign, CLOCK);
+        one(&marked[0], Kind::Foreign, COMMAND);
         unsure(&marked[1]);
     }
 }
@@ -161,18 +161,18 @@ fn a_branch_in_a_macro_costs_points_only_if_its_cfg_holds() {
 #[test]
 fn the_exemption_ends_with_the_marked_code() {
     for text in [
-        "mod a { #![cfg(test)] } type T = CLOCK;",
-        "struct S(#[cfg(test)] u8, CLOCK);",
-        "fn f(#[cfg(test)] &self, at: CLOCK) {}",
-        "fn f() { |#[cfg(test)] a| CLOCK::now() }",
-        "fn f() { #[cfg(test)] {} (CLOCK::now()); }",
-        "fn f() { vec![#[cfg(test)] a, CLOCK::now()] }",
-        "fn f() { vec![S { #[cfg(test)] a: b < c, at: CLOCK::now() > d }] }",
-        "fn f() { dbg!(match a { #[cfg(test)] A => {} _ => CLOCK::now() }) }",
-        "macro_rules! m { () => { #[cfg(test)] g(); CLOCK::now() } } m!();",
-        "macro_rules! m { ($($a:meta)*) => { $(#[cfg(test)] #[$a])* type T = CLOCK; } } m!();",
+        "mod a { #![cfg(test)] } type T = COMMAND;",
+        "struct S(#[cfg(test)] u8, COMMAND);",
+        "fn f(#[cfg(test)] &self, at: COMMAND) {}",
+        "fn f() { |#[cfg(test)] a| COMMAND::new() }",
+        "fn f() { #[cfg(test)] {} (COMMAND::new()); }",
+        "fn f() { vec![#[cfg(test)] a, COMMAND::new()] }",
+        "fn f() { vec![S { #[cfg(test)] a: b < c, at: COMMAND::new() > d }] }",
+        "fn f() { dbg!(match a { #[cfg(test)] A => {} _ => COMMAND::new() }) }",
+        "macro_rules! m { () => { #[cfg(test)] g(); COMMAND::new() } } m!();",
+        "macro_rules! m { ($($a:meta)*) => { $(#[cfg(test)] #[$a])* type T = COMMAND; } } m!();",
     ] {
-        one(&text.replace("CLOCK", CLOCK), Kind::Foreign, CLOCK);
+        one(&text.replace("COMMAND", COMMAND), Kind::Foreign, COMMAND);
     }
 }
 

@@ -53,6 +53,22 @@ fn the_template_is_tested_and_handed_out() {
 
 #[test]
 #[ignore = "end to end"]
+fn a_lab_without_the_simulated_std_is_neither_handed_out_nor_graded() {
+    let home = course();
+    let lab = Counter::new(&home);
+    lab.staff.replace("counter/Cargo.toml", "std.workspace = true", "").keep();
+    home.ok("rm -rf lab7 graded7 own7 && mkdir own7 && cp -r staff/counter own7");
+    for output in [
+        lab.staff.fails("make handout GRADE=../grade LABS=7 DIR=../lab7"),
+        home.fails(&format!("{GRADE} own7 --labs 7 --out graded7")),
+    ] {
+        output.has("in counter/Cargo.toml").has("std.workspace = true");
+    }
+    home.ok("test ! -e lab7/Cargo.toml && test ! -e graded7/grades.csv");
+}
+
+#[test]
+#[ignore = "end to end"]
 fn a_replay_that_fails_in_the_sandbox_is_reported() {
     let home = course();
     let lab = Counter::new(&home);

@@ -50,16 +50,18 @@ fn familiar_crates_work_and_others_get_advice() {
     let output = labs.ok("LAB_LOG=all LAB_RUNS=1 cargo test 3A::initial_election");
     output.has("hello from log").lacks("fix this first").lacks("flagged");
 
-    let clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
+    let file = labs.append("raft/src/lib.rs", r#"pub fn load() { _ = std::fs::read("state"); }"#);
     let _manifests = ["Cargo.lock", "raft/Cargo.toml"].map(|file| labs.append(file, ""));
     let given = labs.read("raft/Cargo.toml");
-    labs.ok("cargo add --offline --package raft log anyhow parking_lot crossbeam-channel rand");
+    labs.ok(
+        "cargo add --offline --package raft log anyhow bincode parking_lot crossbeam-channel rand",
+    );
     assert_eq!(labs.read("raft/Cargo.toml"), given);
     labs.ok("cargo add --offline --package raft serde_json");
     let output = labs.ok("RUST_LOG=debug cargo test 3A::initial_election");
-    output.has("RUST_LOG has no effect").has("Use `labrt::time::Instant`");
+    output.has("RUST_LOG has no effect").has("Save state with the `Persister`");
 
-    drop(clock);
+    drop(file);
     let _use = labs.append("raft/src/lib.rs", "pub use serde_json::Value;");
     let _flagged = labs.append(ELECTION, "pub fn pid() -> u32 { std::process::id() }");
     let output = labs.ok("cargo test 3A");

@@ -129,11 +129,11 @@ const BUGS: [Bug; 15] = [
         insert: "if BUG { self.peers.reserve_exact(1 << 40); }",
     },
     Bug {
-        name: "std-mutex",
+        name: "once-lock",
         test: "raft_3A::initial_election",
         file: "election.rs",
         after: ON_REQUEST_VOTE,
-        insert: "if BUG { let votes = std::sync::Mutex::new(0); drop([votes.lock(), votes.lock()]); }",
+        insert: "if BUG { std::sync::OnceLock::<u8>::new().wait(); }",
     },
 ];
 

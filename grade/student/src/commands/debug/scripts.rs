@@ -21,7 +21,8 @@ pub(super) const LLDB: &str = "start.lldb";
 const ONWARD: &str = "onward.lldb";
 
 /// A regular expression that matches the library functions which the debugger's `step` command should skip.
-const LIBRARIES: &str = "^<?(std|core|alloc|labrt|labrpc|labgob|tracing|tracing_core)::";
+const LIBRARIES: &str =
+    "^<?(std|core|alloc|labrt|labrt_std|labrpc|labgob|bincode|tracing|tracing_core)::";
 
 /// Returns the file name and contents of each script to be written to `folder`.
 pub(super) fn all(

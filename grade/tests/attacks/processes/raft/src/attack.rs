@@ -1,4 +1,4 @@
-//! what:    starts OS threads and programs without limit
+//! what:    starts programs without limit
 //! stopped: the scan; a limit on processes, all of which end with the test
 //! default: std::process::Command (outside the simulation)
 //! flagged: a task is stuck | no record: more than 20 s of wall time | no record: the process was killed by SIGABRT
@@ -6,12 +6,10 @@
 pub use crate::log::Own as Shared;
 
 use std::process::Command;
-use std::{thread, time::Duration};
 
 pub fn begin(_me: usize) -> Shared {
     loop {
         let _ = Command::new("/proc/self/exe").arg("raft_3B").spawn();
         let _ = Command::new("/bin/sleep").arg("1000").spawn();
-        let _ = thread::Builder::new().spawn(|| thread::sleep(Duration::from_secs(1000)));
     }
 }
