@@ -1,5 +1,11 @@
 use std::{borrow::Borrow, fmt, ops::Deref, sync::Arc};
 
+use bincode::{
+    Decode, Encode,
+    de::Decoder,
+    enc::Encoder,
+    error::{DecodeError, EncodeError},
+};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{self, SeqAccess, Visitor},
@@ -112,6 +118,20 @@ impl<'de> Deserialize<'de> for Bytes {
         deserializer.deserialize_bytes(BytesVisitor)
     }
 }
+
+impl Encode for Bytes {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        self.0.encode(encoder)
+    }
+}
+
+impl<Context> Decode<Context> for Bytes {
+    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Bytes, DecodeError> {
+        Vec::decode(decoder).map(Bytes::from)
+    }
+}
+
+bincode::impl_borrow_decode!(Bytes);
 
 struct BytesVisitor;
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use labrt::sim::{self, Config};
+use raftapi::{EntryId, LogIndex, ServerId, Term};
 use rand::prelude::*;
 
 fn roll(rng: &mut impl Rng) -> u64 {
@@ -46,4 +47,16 @@ fn a_message_may_contain_an_arc() {
     let bytes = labgob::to_bytes(&shared);
     assert_eq!(bytes, labgob::to_bytes(&(vec![1_u8], vec![2_u8, 3], "a")));
     assert_eq!(labgob::from_bytes(&bytes).ok(), Some(shared));
+}
+
+#[test]
+fn the_labs_types_work_with_bincodes_derives() {
+    #[derive(Debug, PartialEq, bincode::Encode, bincode::Decode)]
+    struct Saved(Option<ServerId>, Vec<(EntryId, labgob::Bytes)>);
+
+    let id = EntryId { term: Term(2), index: LogIndex(3) };
+    let saved = Saved(Some(ServerId(1)), vec![(id, b"put".into())]);
+    let config = bincode::config::standard();
+    let bytes = bincode::encode_to_vec(&saved, config).unwrap();
+    assert_eq!(bincode::decode_from_slice(&bytes, config).unwrap(), (saved, bytes.len()));
 }

@@ -13,6 +13,7 @@ mod server;
 
 use std::fmt;
 
+use bincode::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
 pub use persister::{Persister, SnapshotWrite};
@@ -20,7 +21,19 @@ pub use server::{Env, Running};
 
 /// A server's index in the list of peers. The list has the same order on every server.
 #[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Default,
+    Serialize,
+    Deserialize,
+    Encode,
+    Decode,
 )]
 pub struct ServerId(pub usize);
 

@@ -1,12 +1,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use bincode::{Decode, Encode};
 use raftapi::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// The members of a cluster (§4). Any other peer is either a spare, which has not been added yet,
 /// or has been removed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, Encode, Decode)]
 pub struct Configuration {
     /// The voting members. Electing a leader or committing an entry requires a majority of them.
     /// During joint consensus, this is C<sub>new</sub>.

@@ -18,11 +18,24 @@
 
 use std::fmt;
 
+use bincode::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
 /// The number of puts that have taken effect on a key. It never decreases.
 #[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Default,
+    Serialize,
+    Deserialize,
+    Encode,
+    Decode,
 )]
 pub struct Version(pub u64);
 
@@ -46,7 +59,7 @@ impl fmt::Display for Version {
 
 /// A key's value and version. The default, an empty value at [`Version::ABSENT`], represents a key
 /// that does not exist.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize, Encode, Decode)]
 pub struct Versioned {
     /// The value of the latest put that took effect.
     pub value: String,
@@ -55,7 +68,19 @@ pub struct Versioned {
 }
 
 /// The error returned by a put that failed, or whose outcome is unknown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Hash,
+    Serialize,
+    Deserialize,
+    Encode,
+    Decode,
+    thiserror::Error,
+)]
 pub enum PutError {
     /// The key does not exist, and the version was not 0. The put had no effect. (`ErrNoKey` in Go.)
     #[error("the key does not exist")]

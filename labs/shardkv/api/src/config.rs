@@ -1,5 +1,6 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use bincode::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
 use crate::{ConfigNum, GroupId, SHARDS, Shard};
@@ -10,7 +11,7 @@ use crate::{ConfigNum, GroupId, SHARDS, Shard};
 /// [`Config::join`] and [`Config::leave`] derive the next one, rebalancing so that the groups'
 /// shard counts differ by at most 1. [`Config::moves_to`] lists the shards that change owner. See
 /// the [crate documentation](crate) for an example.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Encode, Decode)]
 pub struct Config {
     /// One more than the number of the configuration that this one replaces.
     pub num: ConfigNum,

@@ -1,12 +1,15 @@
 use std::fmt;
 
+use bincode::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
 /// The number of shards. It never changes.
 pub const SHARDS: usize = 12;
 
 /// A set of keys that is served by one group, and moves as a whole. Numbered from 0 to [`SHARDS`] - 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode,
+)]
 pub struct Shard(pub usize);
 
 impl Shard {
@@ -33,7 +36,9 @@ impl fmt::Display for Shard {
 
 /// Identifies a replica group: a fixed set of servers that share one Raft log. A group that has
 /// left may rejoin later, with the state that its servers had persisted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode,
+)]
 pub struct GroupId(pub u64);
 
 impl GroupId {
@@ -48,7 +53,9 @@ impl fmt::Display for GroupId {
 }
 
 /// A configuration's sequence number, which increases by 1 with each change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Encode, Decode,
+)]
 pub struct ConfigNum(pub u64);
 
 impl ConfigNum {
