@@ -154,6 +154,12 @@ impl Kernel {
         self.held.iter().any(|held| held.lock == lock && Some(held.slot) != self.current)
     }
 
+    /// Returns `true` if nothing in this run explains why the running task cannot take `lock`. An abandoned task may have
+    /// leaked its guard.
+    pub(crate) fn may_be_held_elsewhere(&self, lock: Key) -> bool {
+        self.abandoned.is_none() && self.current.is_some_and(|slot| !self.is_blocked(slot, lock))
+    }
+
     /// Returns a number of at least 2³² that no other simulation in this process has.
     pub(crate) fn run_id(&self) -> u64 {
         self.several_users

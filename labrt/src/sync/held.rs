@@ -90,7 +90,7 @@ pub(super) fn wait<G>(
         Mode::Real | Mode::Outside => return block_thread(limit, try_take_for),
     }
     loop {
-        if let Some(guard) = try_take() {
+        if let Some(guard) = take_in_this_run(lock, limit, &try_take) {
             note(lock, users, Access::Exclusive);
             return Some(guard);
         }
@@ -98,6 +98,38 @@ pub(super) fn wait<G>(
             return stall::after(None);
         }
     }
+}
+
+/// Takes a lock unless a task of this run is in the way.
+///
+/// Another test may hold a `static` lock for a moment. Its timing must not change this run, so that wait is in real time.
+pub(super) fn take_in_this_run<G>(
+    lock: Key,
+    limit: Limit,
+    try_take: impl Fn() -> Option<G>,
+) -> Option<G> {
+    let mut pauses = 0;
+    loop {
+        let guard = try_take();
+        if guard.is_some() || limit != Limit::Never || !pause_for_another_test(lock, &mut pauses) {
+            return guard;
+        }
+    }
+}
+
+/// Returns `false` if the lock is held in this run, or has been held for so long that its guard was probably forgotten.
+fn pause_for_another_test(lock: Key, pauses: &mut u32) -> bool {
+    // About a second in all, which is less than the watchdog allows.
+    const PAUSE: Duration = Duration::from_micros(500);
+    const PAUSES: u32 = 2000;
+
+    let is_elsewhere = kernel::with(|kernel| kernel.may_be_held_elsewhere(lock));
+    if !is_elsewhere || dying::is_dying() || *pauses == PAUSES {
+        return false;
+    }
+    *pauses += 1;
+    std::thread::sleep(PAUSE);
+    true
 }
 
 /// Unwraps the result of a `try_lock` made during `sim::observe`. If the lock was already held (`None`), aborts the

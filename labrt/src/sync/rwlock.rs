@@ -231,7 +231,7 @@ fn take_in_turn<G>(
     });
     loop {
         if !kernel::with(|kernel| kernel.must_wait_in_queue(lock))
-            && let Some(guard) = try_take()
+            && let Some(guard) = held::take_in_this_run(lock, limit, &try_take)
         {
             match access {
                 Access::Upgrade => convert(lock, Access::Upgradable, Access::Exclusive),
