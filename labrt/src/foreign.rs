@@ -176,7 +176,24 @@ pub(crate) fn end_this_thread() {
         return;
     };
     // A run that is missing from `RUNS` has already ended, so there is nothing to fail.
-    if let Some((_, run)) = RUNS.lock().iter().find(|(name, _)| *name == run) {
+    let run = RUNS.lock().iter().find(|(name, _)| *name == run).map(|(_, run)| Arc::clone(run));
+    end(run.as_deref(), caller);
+}
+
+/// Fails the run with this ID and unwinds this thread, unless the run is over. This catches a thread whose own name hides
+/// where it was started, once it uses one of the run's channels.
+#[cold]
+#[track_caller]
+pub(crate) fn end_if_running(id: u64) {
+    let is_it = |run: &Arc<Progress>| id != 0 && run.id.load(Relaxed) == id;
+    let run = RUNS.lock().iter().map(|(_, run)| Arc::clone(run)).find(is_it);
+    if run.is_some() {
+        end(run.as_deref(), Location::caller());
+    }
+}
+
+fn end(run: Option<&Progress>, caller: &Location<'_>) {
+    if let Some(run) = run {
         run.foreign_call.lock().get_or_insert_with(|| {
             let frames =
                 crate::stack::frames_of_lab_code(&std::backtrace::Backtrace::force_capture());

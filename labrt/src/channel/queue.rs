@@ -23,7 +23,7 @@ pub(super) struct Queue<T> {
     reserved: [AtomicUsize; 2],
     leftovers: Leftovers,
     tap: Option<Tap<T>>,
-    _live: Live,
+    live: Live,
 }
 
 struct State<T> {
@@ -85,7 +85,7 @@ impl<T> Queue<T> {
             reserved: [const { AtomicUsize::new(0) }; 2],
             leftovers,
             tap: Tap::find(),
-            _live: live,
+            live,
         }
     }
 
@@ -111,6 +111,7 @@ impl<T> Queue<T> {
             return Err(if is_open { TryRecvError::Empty } else { TryRecvError::Disconnected });
         };
         drop(state);
+        self.live.refuse_foreign_thread();
         if self.capacity.is_some() {
             wake_one(self.key(Side::Sending));
         }
@@ -148,6 +149,7 @@ impl<T> Queue<T> {
         }
         state.messages.push_back(message);
         drop(state);
+        self.live.refuse_foreign_thread();
         wake_one(self.key(Side::Receiving));
         Ok(())
     }

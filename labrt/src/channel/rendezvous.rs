@@ -26,7 +26,7 @@ use crate::time::Instant;
 
 pub(super) struct Rendezvous {
     state: Mutex<State>,
-    _live: Live,
+    live: Live,
 }
 
 struct State {
@@ -66,6 +66,11 @@ impl State {
 }
 
 impl Rendezvous {
+    fn needs_turn(&self) -> bool {
+        self.live.refuse_foreign_thread();
+        needs_turn()
+    }
+
     /// Creates a channel, and returns it once for each side.
     pub(super) fn ends() -> (Arc<Self>, Arc<Self>) {
         let state = State {
@@ -77,7 +82,7 @@ impl Rendezvous {
         };
         let live = Live::new();
         live.note();
-        let channel = Arc::new(Rendezvous { state: Mutex::new(state), _live: live });
+        let channel = Arc::new(Rendezvous { state: Mutex::new(state), live });
         (Arc::clone(&channel), channel)
     }
 
@@ -214,7 +219,7 @@ impl Rendezvous {
     }
 
     fn remove_end(&self, side: Side) {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.remove_end(side));
         }
         let mut state = self.state.lock();
@@ -240,7 +245,7 @@ impl Rendezvous {
 
     /// Completes the send that a `select!` has chosen. Returns the message as an error if the receiver is gone.
     pub(super) fn complete_send(&self, claim: &Arc<Claim>, message: Parcel) -> Result<(), Parcel> {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.complete_send(claim, message));
         }
         let Some(waiter) = self.begun(claim) else { return Err(message) };
@@ -252,7 +257,7 @@ impl Rendezvous {
     /// Completes the receive that a `select!` has chosen. Returns `None` if the sender is gone.
     #[track_caller]
     pub(super) fn complete_recv(&self, claim: &Arc<Claim>) -> Option<Parcel> {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.complete_recv(claim));
         }
         let waiter = self.begun(claim)?;
@@ -304,7 +309,7 @@ impl Rendezvous {
 
     /// Releases the partner of an operation that was chosen but never completed.
     pub(super) fn abandon(&self, side: Side, claim: &Arc<Claim>) {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.abandon(side, claim));
         }
         let Some(waiter) = self.begun(claim) else { return };
@@ -323,7 +328,7 @@ impl Rendezvous {
 
 impl SendParcel for Arc<Rendezvous> {
     fn try_send(&self, message: Parcel) -> Result<(), TrySendError<Parcel>> {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.try_send(message));
         }
         self.give(message).map(drop)
@@ -334,7 +339,7 @@ impl SendParcel for Arc<Rendezvous> {
         mut message: Parcel,
         deadline: Option<Instant>,
     ) -> Result<(), SendTimeoutError<Parcel>> {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.send(message, deadline));
         }
         loop {
@@ -357,7 +362,7 @@ impl SendParcel for Arc<Rendezvous> {
 impl ReceiveParcel for Arc<Rendezvous> {
     /// Takes a message from a waiting sender.
     fn try_recv(&self) -> Result<Parcel, TryRecvError> {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.try_recv());
         }
         loop {
@@ -376,7 +381,7 @@ impl ReceiveParcel for Arc<Rendezvous> {
     }
 
     fn recv(&self, deadline: Option<Instant>) -> Result<Parcel, RecvTimeoutError> {
-        if needs_turn() {
+        if self.needs_turn() {
             return in_turn(|| self.recv(deadline));
         }
         loop {

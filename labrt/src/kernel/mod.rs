@@ -26,6 +26,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::mem::ManuallyDrop;
 use std::panic::Location;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -224,6 +225,8 @@ pub(crate) struct Kernel {
 
 impl Kernel {
     pub(crate) fn new(config: Config, trace: Option<Trace>, progress: Arc<Progress>) -> Self {
+        let several_users = Users::several_in_a_new_run();
+        progress.id.store(several_users, Relaxed);
         Kernel {
             chooser: Scheduling::new(&config),
             hash: mix(config.seed),
@@ -240,7 +243,7 @@ impl Kernel {
             calls: 0,
             max_calls: MAX_OPERATIONS,
             held: Vec::new(),
-            several_users: Users::several_in_a_new_run(),
+            several_users,
             requests: Vec::new(),
             queue: Vec::new(),
             hurry: Hurry::default(),

@@ -180,7 +180,6 @@ pub(crate) fn set_tap(tap: Parcel) {
 
 /// Returns the callback installed by `sim::tap_real`, or `None` if there is no callback of type `T`.
 pub(crate) fn tap<T: Clone + 'static>() -> Option<T> {
-    (mode() == Mode::Real).then_some(())?;
     with(|context| context.run.tap.lock().as_ref()?.downcast_ref().cloned())
 }
 

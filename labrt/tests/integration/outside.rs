@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use labrt::sim::{self, Backend, Config, FailureKind, run};
-use labrt::sync::{Condvar, Mutex};
+use labrt::sync::{Condvar, Mutex, RwLock};
 use labrt::thread;
 use labrt::time::{Instant, SystemTime, sleep};
 
@@ -81,4 +81,39 @@ fn a_thread_that_escapes_a_run_is_not_outside_it() {
         let kind = outcome.result.err().map(|failure| failure.kind);
         assert_eq!(kind, Some(FailureKind::ForeignThread), "call {number}");
     }
+}
+
+#[test]
+fn a_named_thread_that_uses_a_runs_channel_fails_the_run() {
+    for capacity in [0, 1] {
+        let outcome = run(Config::default(), move || {
+            let (send, _receive) = labrt::channel::bounded(capacity);
+            let named = std::thread::Builder::new().name("pool".into());
+            drop(named.spawn(move || send.try_send(())).unwrap().join());
+        });
+        assert_eq!(outcome.result.unwrap_err().kind, FailureKind::ForeignThread);
+    }
+}
+
+#[test]
+fn a_static_lock_that_another_test_holds_does_not_change_the_run() {
+    static MUTEX: Mutex<()> = Mutex::new(());
+    static RWLOCK: RwLock<()> = RwLock::new(());
+    let trace = |send_started: std::sync::mpsc::Sender<()>| {
+        let outcome = run(Config::default(), move || {
+            send_started.send(()).unwrap();
+            drop((MUTEX.lock(), RWLOCK.read()));
+        });
+        outcome.result.unwrap();
+        outcome.report.trace_hash
+    };
+    let (send_started, started) = std::sync::mpsc::channel();
+    let (mutex, rwlock, send) = (MUTEX.lock(), RWLOCK.write(), send_started.clone());
+    let contended = std::thread::spawn(move || trace(send));
+    started.recv().unwrap();
+    sleep(10 * MS);
+    drop(mutex);
+    sleep(10 * MS);
+    drop(rwlock);
+    assert_eq!(contended.join().unwrap(), trace(send_started));
 }
