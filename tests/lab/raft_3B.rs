@@ -210,6 +210,8 @@ fn fail_no_agree() {
 #[test]
 fn concurrent_starts() {
     lab_3b("concurrent calls of start()").worth(2, &[COMMAND_APPLIED]).run(|cluster| {
+        cluster.note_gaps_in_start();
+
         // An election would spoil the attempt, so there are up to five. One of them must finish within a single term.
         cluster.in_one_term("six concurrent commands are applied", start_concurrently);
     });
@@ -257,6 +259,7 @@ fn start_is_atomic_when_a_leader_steps_down() {
     const TIMES: u32 = 8;
     let lab = lab_3b("start() while the leader steps down").worth(1, &[TWO_LEADERS_COMMIT]);
     lab.virtual_time_only().run(|cluster| {
+        cluster.note_gaps_in_start();
         cluster.expect_agreement_of(3);
 
         // The race window is short, so try several times.

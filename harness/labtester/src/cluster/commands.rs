@@ -1,9 +1,11 @@
 //! Creates commands and submits them to servers. The tester records every call to `start`, and checks applied entries
 //! against those calls.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use labgob::Bytes;
+use labrt::place;
+use labrt::sim::{self, Opening};
 use labrt::time::{self, Duration, Instant};
 use raftapi::{EntryId, ServerId};
 
@@ -34,7 +36,7 @@ impl Cluster {
     pub(crate) fn give(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
         let incarnation = self.awake(server)?;
         let call = self.checker().tell(|history, _| Ok(history.applied.starting(command)));
-        let (began, called_at) = (Instant::now(), labrt::sim::elapsed());
+        let (began, called_at) = (Instant::now(), sim::elapsed());
         self.measures().count_direct_call();
         let bytes = command.to_vec();
         let answer = incarnation.call(|raft| raft.start(bytes));
@@ -53,7 +55,7 @@ impl Cluster {
             self.recorder().refused(server);
         }
         if took > PROMPT && !self.relaxes_deadlines() {
-            let (took, now) = (span(took), at(labrt::sim::elapsed()));
+            let (took, now) = (span(took), at(sim::elapsed()));
             let failure = Failure::liveness("start() blocked")
                 .servers([server])
                 .expected(format!(
@@ -93,6 +95,28 @@ impl Cluster {
             self.checker().tell(|history, _| history.applied.refused(call));
             None
         }
+    }
+
+    /// Makes a failure's report say where `start` releases its lock halfway, if it does. This does not change the run,
+    /// which must have no other pause hook.
+    #[doc(hidden)]
+    pub fn note_gaps_in_start(&self) {
+        let (cluster, is_noted) = (self.downgrade(), AtomicBool::new(false));
+        sim::at_pause_points("raft/src", move |point| {
+            // The tester holds a lock while it calls `get_state`, so only `start` has gaps in the tester's tasks.
+            let is_in_start = !place::is_in(point.spawned_at, "raft/src");
+            if let Some(Opening { gap, is_wakeup: false }) = point.opening
+                && is_in_start
+                && !is_noted.swap(true, Ordering::Relaxed)
+                && let Some(cluster) = cluster.upgrade()
+            {
+                let [after, before] = [gap.after, gap.before].map(place::file_line);
+                cluster.measures().note_on_failure(&format!(
+                    "start() releases the lock taken at {after}, and goes on at {before}. Other \
+                     tasks can run in between"
+                ));
+            }
+        });
     }
 
     /// Returns a new, unique command.
