@@ -155,6 +155,9 @@ impl fmt::Display for Changes {
                     writeln!(f, "            What changed in the handout:")?;
                     diff.iter().try_for_each(|line| writeln!(f, "              {line}"))?;
                 }
+                if self.repaired.contains(path) {
+                    writeln!(f, "            Your file already has the new dependencies.")?;
+                }
                 has_conflicts = true;
             }
         }
