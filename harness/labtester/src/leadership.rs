@@ -61,12 +61,16 @@ impl Cluster {
         }
         let leaders = self.checker().ask(|history| history.elections.leaders());
         let (mut waited, mut count, mut silent) = (Duration::ZERO, 0, None);
-        for (term, leader, since) in leaders {
-            if since + SILENT > sim::elapsed() {
+        for (term, leader, noticed) in leaders {
+            if noticed + SILENT > sim::elapsed() {
                 continue;
             }
-            // The tester notices a new leader slightly after its election, so include calls from just before `since`.
-            let calls = self.calls_since(leader, since.saturating_sub(Duration::from_millis(1)));
+            // `get_state` may have answered long after the election, so count every call since the campaign. A vote
+            // request can also be retried after the election.
+            let just_before = noticed.saturating_sub(Duration::from_millis(1));
+            let asked = self.last_vote_request(leader, noticed).unwrap_or(just_before);
+            let calls = self.calls_since(leader, asked.min(just_before));
+            let since = calls.first().map_or(noticed, |first| noticed.min(*first));
             let wait =
                 calls.first().map_or(SILENT, |first| first.saturating_sub(since).min(SILENT));
             if wait == SILENT {

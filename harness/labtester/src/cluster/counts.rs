@@ -48,6 +48,15 @@ impl Cluster {
         requests[first..].iter().filter(is_call).map(|call| call.at).collect()
     }
 
+    /// Returns when this server last requested a vote, at or before `time`.
+    pub(crate) fn last_vote_request(&self, server: ServerId, time: Duration) -> Option<Duration> {
+        let requests = self.shared.requests.lock();
+        let earlier = &requests[..requests.partition_point(|request| request.at <= time)];
+        let is_vote =
+            |call: &&Request| call.from == server && self.purpose(call.method) == Purpose::Vote;
+        earlier.iter().rfind(is_vote).map(|call| call.at)
+    }
+
     /// Returns `true` if this server has sent a request to any other server since the given time.
     #[doc(hidden)]
     pub fn has_called_since(&self, server: ServerId, since: Duration) -> bool {
