@@ -40,7 +40,8 @@ impl Cluster {
         let what = format!("each save of {name} takes {}", span(SLOW_SAVE));
         let is_slow = self.world().injects(Verb::HoldUp, &what);
         let has_method = self.purposes().knows(purpose);
-        let [is_asked, has_answered] = [false; 2].map(|flag| Arc::new(AtomicBool::new(flag)));
+        let [is_asked, has_answered, is_early] =
+            [false; 3].map(|flag| Arc::new(AtomicBool::new(flag)));
         let (token, saving) = (Token::default(), Token::default());
         let active = token.hold();
 
@@ -55,6 +56,7 @@ impl Cluster {
         });
 
         let (cluster, answered) = (self.downgrade(), Arc::clone(&has_answered));
+        let (early, saves) = (Arc::clone(&is_early), saving.clone());
         self.observe_messages(move |event| {
             let Some(cluster) = cluster.upgrade().filter(|_| token.is_held()) else { return };
             if event.kind == RequestDelivered && event.to == name {
@@ -66,6 +68,11 @@ impl Cluster {
                 event.kind == ReplyDelivered && event.to == name
             };
             answered.fetch_or(is_answer && is_asked.load(Relaxed), Relaxed);
+            // The reply to another kind of request, such as a heartbeat, promises nothing about this save.
+            let is_promise = cluster.answers_are_calls()
+                || !has_method
+                || cluster.purpose(event.method) == purpose;
+            early.fetch_or(is_answer && is_promise && saves.is_held(), Relaxed);
         });
 
         ask();
@@ -80,11 +87,22 @@ impl Cluster {
         self.restart(server);
         // Shrinking may have omitted the crash.
         if was_saving && self.restarts() > restarts {
+            let advice = if is_early.load(Relaxed) {
+                ". Check that a server replies only after `save` has returned"
+            } else if is_due && self.has_led_last(server) {
+                ". Check that a leader counts its own copy only after `save` has returned"
+            } else {
+                ""
+            };
             self.measures().note_on_failure(&format!(
-                "{server} crashed during a slow save, {}, so that save was lost. Check that a \
-                 server replies, and a leader counts its own copy, only after `save` has returned",
+                "{server} crashed during a slow save, {}, so that save was lost{advice}",
                 at(now)
             ));
         }
+    }
+
+    fn has_led_last(&self, server: ServerId) -> bool {
+        let last = self.checker().ask(|history| history.elections.leaders().pop());
+        last.is_some_and(|(_, leader, _)| leader == server)
     }
 }

@@ -40,8 +40,9 @@ causes! {
 
     /// A server votes for two candidates in one term, without a restart in between.
     OneVote =>
-        "when a vote is granted, and when votedFor is cleared (5.2): clear it only when \
-         the term increases, not when a candidate or leader steps down within its term",
+        "when a vote is granted, and when votedFor is cleared (5.2): check and set it in one \
+         step under the lock, and clear it only when the term increases, not when a candidate or leader \
+         steps down within its term",
 
     /// A candidate has not voted for itself in its term: it has voted for another server, or not at all.
     OwnVote =>
