@@ -1,7 +1,7 @@
 //! Stress tests, whose scenarios are generated from a seed or found by a search.
 //!
 //! - [`generated`] implements each lab part's graded `generated_runs` test. Such a test consists of many short runs.
-//!   The other modules are internal, and their tests are worth no points.
+//! - [`SlowDisks`] is a step of 3C and 3D. The other modules are internal, and their tests are worth no points.
 //! - `faults` has the fault injector, which both `generated` and `torture` use.
 //! - `torture` injects all kinds of faults together, at random.
 //! - `search` tries every combination of a few faults.
@@ -59,6 +59,8 @@ pub mod real;
 pub mod search;
 #[doc(hidden)]
 pub mod torture;
+
+pub use faults::durability::slow_disks::SlowDisks;
 
 /// A task may be preempted between critical sections only in source files whose path contains this string. The string
 /// matches both the `raft` and the `kvraft` crate.

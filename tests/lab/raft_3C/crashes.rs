@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
 use labrt::{sim, thread, time};
+use labstress::SlowDisks;
 use labstress::generated::{self, Part};
 use labtester::elections::SURELY_SAVED;
 use labtester::expect::{COMMIT, ELECTION_TIMEOUT, PROGRESS};
@@ -117,7 +118,7 @@ fn a_replaced_entry_survives_a_crash() {
 
 /// A follower that crashes right after it acknowledged entries still has them after its restart (Raft 5.3, Figure 2:
 /// log[]). So does a leader that has counted its own copy. A candidate that restarts in the middle of an election does
-/// not win with a minority (Raft 5.2).
+/// not win with a minority (Raft 5.2). However slow the disks are, no vote or copy counts before it is saved.
 #[test]
 fn acknowledged_entries_survive_a_crash() {
     lab_3c("crashes right after entries")
@@ -149,7 +150,33 @@ fn acknowledged_entries_survive_a_crash() {
             for steps in [1, 0] {
                 commit_with_a_slow_disk(cluster, steps);
             }
+
+            // Now every disk is slow. The slowest is first that of a candidate, and then that of a voter.
+            for savers_ahead in [0, 1, 0, 1] {
+                lead_on_slow_disks(cluster, savers_ahead);
+                expect_recovery(cluster);
+            }
         });
+}
+
+/// Lets a bare majority elect a leader and commit commands while every save is slow. Whatever they rely on must be on
+/// their disks at that moment. They may take as long as they like.
+fn lead_on_slow_disks(cluster: &Cluster, savers_ahead: usize) {
+    let first = cluster.after(cluster.expect_settled_leader(), 1);
+    let majority = [0, 1, 2].map(|steps| cluster.after(first, steps));
+    for server in cluster.servers() {
+        cluster.crash(server);
+    }
+    SlowDisks::during(cluster, |disks| {
+        for server in majority {
+            restart_and_connect(cluster, server);
+        }
+        let Some(leader) = disks.check_an_election(&majority, savers_ahead) else { return };
+        let follower = majority.into_iter().find(|server| *server != leader);
+        for slowest in [leader].into_iter().chain(follower) {
+            disks.check_commits(leader, slowest);
+        }
+    });
 }
 
 /// Restarts a server with a slow disk as soon as its copy of an entry counts. It is `steps` places after the leader.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use labrpc::NetEventKind;
 use labrt::time;
+use labstress::SlowDisks;
 use labtester::choices::ScenarioFault;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
 use labtester::premises::{
@@ -66,6 +67,7 @@ fn an_acknowledged_snapshot_survives_a_crash() {
             for _ in 0..2 {
                 install_on_a_slow_disk(cluster);
             }
+            commit_on_slow_disks(cluster);
         });
 }
 
@@ -143,6 +145,22 @@ fn install_on_a_slow_disk(cluster: &Cluster) {
     // It must catch up without new commands, which would lead to another snapshot and hide the loss.
     cluster.connect(follower);
     cluster.expect_applied(last, 3);
+}
+
+/// Lets a leader commit commands while every save is slow, with the help of a follower that needs a snapshot first. Both
+/// take snapshots meanwhile. Whatever they rely on must be on their disks at that moment.
+fn commit_on_slow_disks(cluster: &Cluster) {
+    let (follower, _) = leave_a_follower_behind(cluster);
+    let leader = cluster.expect_one_leader();
+    SlowDisks::during(cluster, |disks| {
+        cluster.disconnect_each(&cluster.all_but(&[leader, follower]));
+        cluster.connect(follower);
+        for slowest in [follower, follower, leader] {
+            disks.check_commits(leader, slowest);
+        }
+    });
+    cluster.connect_all();
+    agree(cluster, 3);
 }
 
 /// The log and the snapshot on the disk match after every save, so a server that crashes between two saves can restart

@@ -11,11 +11,12 @@
 //! the same. The test therefore fails, regardless of what happens later in the run.
 //!
 //! Probes do not inspect messages or call `Raft::view`. Most probes happen at random moments, but [`suspects`] also
-//! starts one when an entry seems to be at risk.
+//! starts one when an entry seems to be at risk, and [`slow_disks`] when the cluster first relies on a disk.
 
+pub(crate) mod slow_disks;
 pub(crate) mod suspects;
 
-use std::fmt;
+use std::{fmt, mem};
 
 use labgob::Bytes;
 use labrt::rand::Stream;
@@ -51,7 +52,7 @@ pub(crate) fn try_disks(
     let mut candidates = cluster.all_but(&[server]);
     candidates.shuffle(&mut rng);
     let entry = AppliedEntry { id, command: command.clone(), by: server, when: sim::elapsed() };
-    try_majority(cluster, coverage, &entry, &candidates, rng.random());
+    try_majority(cluster, coverage, &entry, &candidates, rng.random(), None);
 }
 
 /// Restarts a majority from copies of its disks, and checks that it still has the last applied entry.
@@ -59,19 +60,13 @@ pub(crate) fn try_disks(
 /// The majority includes `suspect`. Its other members are the servers that have applied the fewest entries, since they
 /// are the likeliest to lack that entry too.
 pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: ServerId) {
+    let Some(entry) = AppliedEntry::last(cluster) else { return };
     let mut candidates: Vec<ServerId> = cluster.servers().collect();
-    let entry = cluster.checker().ask(|history| {
-        let applied = &history.applied;
-        let index = applied.highest();
-        let (by, when) = applied.first(index)?;
-        candidates
-            .sort_by_key(|server| (*server != suspect, *server == by, applied.progress(*server)));
-        let id = EntryId { term: applied.term_at(index)?, index };
-        Some(AppliedEntry { id, command: applied.at(index)?.clone(), by, when })
+    cluster.checker().ask(|history| {
+        let progress = |server| history.applied.progress(server);
+        candidates.sort_by_key(|&server| (server != suspect, server == entry.by, progress(server)));
     });
-    if let Some(entry) = entry {
-        try_majority(cluster, coverage, &entry, &candidates, entry.id.index.0);
-    }
+    try_majority(cluster, coverage, &entry, &candidates, entry.id.index.0, None);
 }
 
 #[derive(Clone)]
@@ -83,10 +78,50 @@ struct AppliedEntry {
     when: Duration,
 }
 
+impl AppliedEntry {
+    /// Returns the highest entry that any server has applied.
+    fn last(cluster: &Cluster) -> Option<AppliedEntry> {
+        cluster.checker().ask(|history| {
+            let (applied, index) = (&history.applied, history.applied.highest());
+            let (by, when) = applied.first(index)?;
+            let id = EntryId { term: applied.term_at(index)?, index };
+            Some(AppliedEntry { id, command: applied.at(index)?.clone(), by, when })
+        })
+    }
+}
+
+/// What a crash of all servers would have left at one moment.
+#[derive(Clone)]
+struct Outage {
+    at: Duration,
+    /// Indexed by server.
+    disks: Vec<disk::Disk>,
+    /// The saves that it would have interrupted, each with the time when it began.
+    unfinished: Vec<(ServerId, Duration)>,
+}
+
+impl Outage {
+    fn now(cluster: &Cluster) -> Option<Outage> {
+        let copy = |server| disk::copy(&cluster.persister(server));
+        let disks = sim::observe(|| cluster.servers().map(copy).collect())?;
+        Some(Outage { at: sim::elapsed(), disks, unfinished: Vec::new() })
+    }
+}
+
 /// Restarts a majority from copies of its disks, and checks that it does not elect a second leader for a past term. The
 /// first voters in `candidates` form the majority.
 pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[ServerId]) {
-    let Some(probe) = Probe::run(cluster, coverage, candidates, 0) else { return };
+    try_votes_after(cluster, coverage, candidates, None);
+}
+
+/// Like [`try_votes`], but restarts from an earlier `outage`, if one is given. No leader may have been elected since.
+fn try_votes_after(
+    cluster: &Cluster,
+    coverage: &Coverage,
+    candidates: &[ServerId],
+    outage: Option<Outage>,
+) {
+    let Some(probe) = Probe::run(cluster, coverage, candidates, 0, outage) else { return };
     let Takeover { leader: rival, term, .. } = probe.takeover;
     let leaders = cluster.checker().ask(|history| history.elections.leaders());
     let Some(&(_, leader, since)) =
@@ -103,23 +138,24 @@ pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[Se
         )
         .observed(format!(
             "{leader} was elected in {term}, {}. {probe}, {rival} would have won {term} as well",
-            at(since)
+            at(since.min(probe.crashed_at))
         ))
         .always()
         .raise()
 }
 
 /// Checks that a majority, restarted from its disks, still has `entry`. The majority is taken from the front of
-/// `candidates`, and runs in a separate simulation with the given seed.
+/// `candidates`, and runs in a separate simulation with the given seed. The `outage` is by default one at this moment.
 fn try_majority(
     cluster: &Cluster,
     coverage: &Coverage,
     entry: &AppliedEntry,
     candidates: &[ServerId],
     seed: u64,
+    outage: Option<Outage>,
 ) {
     let AppliedEntry { id, ref command, by: server, when } = *entry;
-    let Some(probe) = Probe::run(cluster, coverage, candidates, seed) else { return };
+    let Some(probe) = Probe::run(cluster, coverage, candidates, seed, outage) else { return };
     let Takeover { leader, term, ref applied, .. } = probe.takeover;
     let damage = match applied.get(&id.index) {
         Some((_, found)) if *found == command[..] => return,
@@ -150,6 +186,9 @@ fn try_majority(
 struct Probe {
     majority: Vec<ServerId>,
     takeover: Takeover,
+    crashed_at: Duration,
+    /// A save of one of those servers that the crash interrupted, and the time when it began.
+    unfinished: Option<(ServerId, Duration)>,
 }
 
 impl Probe {
@@ -160,6 +199,7 @@ impl Probe {
         coverage: &Coverage,
         candidates: &[ServerId],
         seed: u64,
+        outage: Option<Outage>,
     ) -> Option<Probe> {
         // Skip the probe if there are too few candidates for a majority. This happens in a cluster of two if the caller
         // has excluded one server.
@@ -169,24 +209,26 @@ impl Probe {
         }
         coverage.met(Situation::DiskTrials);
 
-        let disk = |server: &ServerId| (*server, disk::copy(&cluster.persister(*server)));
-        let disks = sim::observe(|| majority.iter().map(disk).collect::<Vec<_>>());
+        let Outage { at, mut disks, unfinished } = outage.or_else(|| Outage::now(cluster))?;
+        let disks = majority.iter().map(|&id| (id, mem::take(&mut disks[id.0]))).collect();
         let (system, servers) = (cluster.setup().system, cluster.len());
-        let takeover = disks.and_then(|disks| {
-            on_copies(seed, move || disk::take_over(system, disks, servers, PROBE))
-        });
+        let takeover = on_copies(seed, move || disk::take_over(system, disks, servers, PROBE));
         // A probe that reaches no agreement is inconclusive. Liveness is checked elsewhere.
         coverage.record(Situation::DiskTrialsUndecided, u64::from(takeover.is_none()));
         majority.sort();
-        Some(Probe { majority, takeover: takeover? })
+        let unfinished = unfinished.into_iter().find(|(server, _)| majority.contains(server));
+        Some(Probe { majority, takeover: takeover?, crashed_at: at, unfinished })
     }
 }
 
 /// Describes the simulated crash. The text is the first half of a sentence, which the caller completes.
 impl fmt::Display for Probe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (now, majority) = (at(sim::elapsed()), list(&self.majority));
-        write!(f, "Had all servers crashed {now}, and only {majority} restarted")
+        write!(f, "Had all servers crashed {}, ", at(self.crashed_at))?;
+        if let Some((server, began)) = self.unfinished {
+            write!(f, "during the slow save that {server} began {}, ", at(began))?;
+        }
+        write!(f, "and only {} restarted", list(&self.majority))
     }
 }
 

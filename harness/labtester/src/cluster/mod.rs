@@ -21,6 +21,7 @@ use labrt::time::Duration;
 pub use labworld::UNRELIABLE;
 pub use labworld::group::{LinkConditions, Pause};
 use labworld::group::{Nemesis, ServerSet};
+use labworld::token::{Hold, Token};
 use labworld::{Group, Measures, Requirement, World};
 use raftapi::ServerId;
 
@@ -129,6 +130,7 @@ struct Shared {
     /// Servers that have not sent any request or reply since they started.
     new: ServerSet,
     hooks: OnceLock<Box<dyn Hooks>>,
+    relaxed: Token,
     /// The snapshot that each server last started from.
     first_snapshots: parking_lot::Mutex<BTreeMap<ServerId, Bytes>>,
     /// The times at which a crash left the cluster with no running server.
@@ -169,6 +171,7 @@ impl Cluster {
                 ),
                 members: parking_lot::Mutex::new(Members::all(setup.servers)),
                 view_checks: ViewChecks::default(),
+                relaxed: Token::default(),
                 attempts: Attempts::default(),
                 commits: Arc::default(),
                 purposes: parking_lot::Mutex::default(),
@@ -281,7 +284,13 @@ impl Cluster {
 
     /// Returns `true` if deadlines are relaxed because the test may pause servers or their disks.
     pub fn relaxes_deadlines(&self) -> bool {
-        self.hooks().is_some_and(Hooks::relaxes_deadlines)
+        self.shared.relaxed.is_held() || self.hooks().is_some_and(Hooks::relaxes_deadlines)
+    }
+
+    /// Relaxes the deadlines until the guard is dropped.
+    #[doc(hidden)]
+    pub fn relax_deadlines(&self) -> Hold {
+        self.shared.relaxed.hold()
     }
 
     pub(crate) fn hooks(&self) -> Option<&dyn Hooks> {

@@ -86,7 +86,7 @@ impl Suspects {
         if disks.suspicions <= 8 || disks.suspicions.is_power_of_two() {
             let coverage = Arc::clone(&disks.coverage);
             drop(guard);
-            try_majority(cluster, &coverage, &entry, &majority, entry.id.index.0);
+            try_majority(cluster, &coverage, &entry, &majority, entry.id.index.0, None);
         }
     }
 }
