@@ -26,7 +26,7 @@ use crate::stack::{call_site, frames_of_lab_code};
 /// State that the simulation's thread shares with the watchdog.
 #[derive(Default)]
 pub(crate) struct Progress {
-    /// The run's ID, or 0 until it has a kernel.
+    /// The run's ID, or 0 while it has no kernel.
     pub(crate) id: AtomicU64,
     /// The number of scheduler steps so far.
     steps: AtomicU64,

@@ -560,6 +560,8 @@ impl Kernel {
     }
 
     pub(crate) fn into_report(self) -> Summary {
+        // The destructors of the kernel's callbacks may still use the run's channels.
+        self.progress.id.store(0, Relaxed);
         if let Some((panic, _)) = self.fatal_panic {
             let _ = self.panic_slot.set(panic);
         }

@@ -96,6 +96,15 @@ fn a_named_thread_that_uses_a_runs_channel_fails_the_run() {
 }
 
 #[test]
+fn the_end_of_a_run_may_drop_its_channels() {
+    let outcome = run(Config::default(), || {
+        let ends = labrt::channel::bounded::<()>(0);
+        sim::at_gaps("nowhere", move |_| assert!(ends.0.is_empty()));
+    });
+    outcome.result.unwrap();
+}
+
+#[test]
 fn a_static_lock_that_another_test_holds_does_not_change_the_run() {
     static MUTEX: Mutex<()> = Mutex::new(());
     static RWLOCK: RwLock<()> = RwLock::new(());
