@@ -97,8 +97,8 @@ impl Cluster {
         }
     }
 
-    /// Makes a failure's report say where `start` releases its lock halfway, if it does. This does not change the run,
-    /// which must have no other pause hook.
+    /// Makes a failure's report say where `start` releases its lock halfway, if it does. This does not change the run.
+    /// It sees only the calls before another pause hook is installed.
     #[doc(hidden)]
     pub fn note_gaps_in_start(&self) {
         let (cluster, is_noted) = (self.downgrade(), AtomicBool::new(false));

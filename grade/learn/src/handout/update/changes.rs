@@ -156,7 +156,10 @@ impl fmt::Display for Changes {
                     diff.iter().try_for_each(|line| writeln!(f, "              {line}"))?;
                 }
                 if self.repaired.contains(path) {
-                    writeln!(f, "            Your file already has the new dependencies.")?;
+                    writeln!(
+                        f,
+                        "            Any missing dependencies were added. Do not add them again."
+                    )?;
                 }
                 has_conflicts = true;
             }
