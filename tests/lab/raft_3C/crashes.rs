@@ -173,7 +173,7 @@ fn lead_on_slow_disks(cluster: &Cluster, savers_ahead: usize) {
         }
         let Some(leader) = disks.check_an_election(&majority, savers_ahead) else { return };
         let follower = majority.into_iter().find(|server| *server != leader);
-        for slowest in [leader].into_iter().chain(follower) {
+        for slowest in follower.into_iter().chain([leader]) {
             disks.check_commits(leader, slowest);
         }
     });

@@ -111,10 +111,15 @@ fn expect_save_before_reply(cluster: &Cluster) {
             early.store(!is_saved.load(Relaxed), Relaxed);
         }
     });
+
+    // A follower that saves very often may make no progress until its disk is fast again.
+    let relaxed = cluster.relax_deadlines();
     cluster.connect(follower);
-    cluster.expect_applied(last, 3);
+    cluster.applied_within(last, 3, AGREEMENT);
     cluster.sleep(ELECTION_TIMEOUT / 5);
     is_slow.store(false, Relaxed);
+    cluster.expect_applied(last, 3);
+    drop(relaxed);
 
     // A reply promises nothing if it is a mere receipt, or if it rejects a snapshot that is outdated or not needed.
     let is_promise = !cluster.answers_are_calls()

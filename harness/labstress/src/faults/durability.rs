@@ -207,9 +207,9 @@ impl Probe {
         if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
             return None;
         }
+        let Outage { at, mut disks, unfinished } = outage.or_else(|| Outage::now(cluster))?;
         coverage.met(Situation::DiskTrials);
 
-        let Outage { at, mut disks, unfinished } = outage.or_else(|| Outage::now(cluster))?;
         let disks = majority.iter().map(|&id| (id, mem::take(&mut disks[id.0]))).collect();
         let (system, servers) = (cluster.setup().system, cluster.len());
         let takeover = on_copies(seed, move || disk::take_over(system, disks, servers, PROBE));

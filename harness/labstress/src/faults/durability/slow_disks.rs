@@ -33,6 +33,9 @@ const SLOW_SAVE: Duration = Duration::from_millis(10);
 /// How long to wait for a leader. Slowness is no failure, so the check is then skipped.
 const PATIENCE: Duration = Duration::from_secs(4);
 
+/// The longest period of slow saves. A correct server may get more work than it can do, and answer nothing until then.
+const LONGEST_PERIOD: Duration = Duration::from_secs(6);
+
 /// How long a leader gets commands, and the longest pause between two of them.
 const LOAD: Duration = Duration::from_millis(450);
 const COMMAND_GAP: Duration = Duration::from_millis(60);
@@ -113,9 +116,9 @@ impl SlowDisks<'_> {
     }
 
     fn slow_down(&self, server: ServerId, lengths: Stream, is_slow: Token) {
-        let saves = Arc::clone(&self.saves);
+        let (saves, end) = (Arc::clone(&self.saves), sim::elapsed() + LONGEST_PERIOD);
         self.cluster.persister(server).before_save(move |disk| {
-            if is_slow.is_held() {
+            if is_slow.is_held() && sim::elapsed() < end {
                 // Two saves may overlap, and must then be able to end in either order.
                 let number = disk.saves() << 8 | saves.lock().unfinished.len() as u64;
                 let length = saves.lock().begin(server, lengths.at(number).random());
@@ -167,7 +170,10 @@ impl SlowDisks<'_> {
             elected = majority.iter().find_map(leads);
             elected.is_some()
         });
-        let (leader, term) = elected?;
+        let Some((leader, term)) = elected else {
+            cluster.not_checked("an election with slow disks: no leader was elected in time");
+            return None;
+        };
         if cluster.newest_term() > term {
             return Some(leader);
         }
