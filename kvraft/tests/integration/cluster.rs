@@ -6,15 +6,16 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
-    thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use kvraft::{Clerk, KvServer};
 use labrpc::{ClientEnd, Network, Service};
+// Not `std`'s clock, since the self-tests include this file with the real `std`.
 use labrt::{
     node::Node,
     sim::{self, Config},
+    time::{Instant, sleep},
 };
 use raft::harness::Disk as _;
 use raft::{Persister, Raft};
