@@ -123,7 +123,7 @@ fn a_mishap_in_a_reused_worker_is_reported_and_takes_no_other_verdict() {
 fn only_sources_that_may_keep_state_get_a_process_for_each_test() {
     for (file, code, processes) in [
         (SOLUTION, "static FIRST: OnceLock<u8> = OnceLock::new();", "a b c d"),
-        (SOLUTION, "fn f() { std::time::Instant::now(); }", "a b c d"),
+        (SOLUTION, "fn f() { std::fs::read(\"state\"); }", "a b c d"),
         (SOLUTION, "fn f() -> bool { std::thread::panicking() } // unsafe", "abcd"),
         (TESTS, "thread_local!(static COUNT: Cell<u8> = Cell::new(0));", "a b c d"),
         (TESTS, "fn f() { env_logger::init() }", "a b c d"),
