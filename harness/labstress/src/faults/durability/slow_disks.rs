@@ -183,10 +183,8 @@ impl SlowDisks<'_> {
             Some((sender, outage)) if sender == cluster.name_of(leader) => outage,
             _ => self.saves.lock().outage(cluster),
         };
-        let slowest = match self.saves.lock().slowest {
-            Slowest::Server(server) => server,
-            Slowest::None | Slowest::Saver(_) => leader,
-        };
+        let slowest = self.saves.lock().slowest;
+        let slowest = if let Slowest::Server(server) = slowest { server } else { leader };
         let restarted = [cluster.all_but(majority), vec![slowest]].concat();
         try_votes_after(cluster, &Coverage::of(&[]), &restarted, outage);
         Some(leader)
