@@ -19,9 +19,9 @@ type Mistake = (u32, fn());
 pub(crate) const MISTAKES: &[Mistake] = &[
     (line!(), || Persister::new().save_appended(1, b"", b"")),
     (line!(), || drop(labgob::to_bytes(&Unencodable))),
-    (line!(), || drop(channel::tick(Duration::ZERO))),
     (line!(), || drop(Select::new().select())),
     (line!(), || _ = Instant::now() - Duration::MAX),
+    (line!(), || _ = time::UNIX_EPOCH + Duration::MAX),
     (line!(), || _ = LogIndex(0).prev()),
     (line!(), || _ = LogIndex(u64::MAX).next()),
     (line!(), || _ = Term(u64::MAX).next()),
