@@ -319,6 +319,7 @@ fn start_while_deposed(cluster: &Cluster) {
     clients.push(thread::spawn(move || {
         let _ = rings.recv_timeout(ELECTION_TIMEOUT);
         asker.look_with_pauses(old_leader, 4 * delay.max);
+        asker.note_gaps_in_start(); // that call has removed the hook
     }));
 
     // Reconnect it to start the race. Each call must either be refused, or add an entry in a term that this server

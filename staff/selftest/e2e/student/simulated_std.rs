@@ -43,6 +43,21 @@ fn a_raft_with_stds_threads_and_bincode_needs_only_the_manifests_line() {
     labs.ok("LAB_RUNS=1 cargo test 3C::persist_1").has("Passed");
     labs.ok("cargo grade scan").lacks("raft/src");
 
+    // `start` checks its role under the lock, but appends under the next one.
+    let append = "self.shared.event(|state| state.start(command))";
+    let check = "if !self.get_state().1 { return Err(NotLeader { leader: None }); }";
+    let race = [
+        labs.replace("raft/src/raft.rs", append, &format!("{check} {append}")),
+        labs.replace(
+            "raft/src/replication.rs",
+            "NotLeader> {\n        if !self.is_leader()",
+            "NotLeader> {\n        if false",
+        ),
+    ];
+    labs.fails("cargo test start_is_atomic")
+        .has("start() releases the lock taken at raft/src/raft.rs:");
+    drop(race);
+
     let _lock = labs.append("Cargo.lock", "");
     let _manifest = labs.replace("raft/Cargo.toml", "std.workspace = true", "");
     for command in ["cargo test 3A", "make points"] {
