@@ -22,6 +22,7 @@ use labgob::Bytes;
 use labrt::rand::Stream;
 use labrt::sim;
 use labrt::time::Duration;
+use labtester::checker::History;
 use labtester::cluster::Cluster;
 use labtester::coverage::{Coverage, Situation};
 use labtester::disk::{self, Takeover};
@@ -60,13 +61,16 @@ pub(crate) fn try_disks(
 /// The majority includes `suspect`. Its other members are the servers that have applied the fewest entries, since they
 /// are the likeliest to lack that entry too.
 pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: ServerId) {
-    let Some(entry) = AppliedEntry::last(cluster) else { return };
     let mut candidates: Vec<ServerId> = cluster.servers().collect();
-    cluster.checker().ask(|history| {
+    let entry = cluster.checker().ask(|history| {
+        let entry = AppliedEntry::last(history)?;
         let progress = |server| history.applied.progress(server);
         candidates.sort_by_key(|&server| (server != suspect, server == entry.by, progress(server)));
+        Some(entry)
     });
-    try_majority(cluster, coverage, &entry, &candidates, entry.id.index.0, None);
+    if let Some(entry) = entry {
+        try_majority(cluster, coverage, &entry, &candidates, entry.id.index.0, None);
+    }
 }
 
 #[derive(Clone)]
@@ -80,13 +84,11 @@ struct AppliedEntry {
 
 impl AppliedEntry {
     /// Returns the highest entry that any server has applied.
-    fn last(cluster: &Cluster) -> Option<AppliedEntry> {
-        cluster.checker().ask(|history| {
-            let (applied, index) = (&history.applied, history.applied.highest());
-            let (by, when) = applied.first(index)?;
-            let id = EntryId { term: applied.term_at(index)?, index };
-            Some(AppliedEntry { id, command: applied.at(index)?.clone(), by, when })
-        })
+    fn last(history: &History) -> Option<AppliedEntry> {
+        let (applied, index) = (&history.applied, history.applied.highest());
+        let (by, when) = applied.first(index)?;
+        let id = EntryId { term: applied.term_at(index)?, index };
+        Some(AppliedEntry { id, command: applied.at(index)?.clone(), by, when })
     }
 }
 

@@ -222,7 +222,7 @@ impl SlowDisks<'_> {
     /// Probes the disks if a majority of them seems to lack the last applied entry. Returns `true` if it did.
     fn examine(&self, slowest: ServerId, is_new: bool) -> bool {
         let cluster = self.cluster;
-        let Some(entry) = AppliedEntry::last(cluster) else { return false };
+        let Some(entry) = cluster.checker().ask(AppliedEntry::last) else { return false };
         let Some(outage) = self.saves.lock().outage(cluster) else { return false };
         let mut lacking: Vec<ServerId> = cluster.servers().collect();
         lacking.retain(|server| {
