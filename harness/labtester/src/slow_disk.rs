@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use labrpc::NetEventKind::{ReplyDelivered, ReplySent, RequestDelivered, RequestSent};
+use labrpc::NetEventKind::{ReplyDelivered, RequestDelivered};
 use labrt::sim;
 use labrt::time::{self, Duration};
 use labworld::token::Token;
@@ -40,25 +40,21 @@ impl Cluster {
         let what = format!("each save of {name} takes {}", span(SLOW_SAVE));
         let is_slow = self.world().injects(Verb::HoldUp, &what);
         let has_method = self.purposes().knows(purpose);
-        let [is_asked, has_answered, has_saved, is_early] =
-            [false; 4].map(|flag| Arc::new(AtomicBool::new(flag)));
+        let [is_asked, has_answered] = [false; 2].map(|flag| Arc::new(AtomicBool::new(flag)));
         let (token, saving) = (Token::default(), Token::default());
         let active = token.hold();
 
         let (watching, asked, saves) = (token.clone(), Arc::clone(&is_asked), saving.clone());
-        let saved = Arc::clone(&has_saved);
         self.persister(server).before_save(move |_| {
             // If no method has the purpose, as in a design with a single method, any request that causes a save counts.
             asked.fetch_or(!has_method, Relaxed);
             if is_slow && watching.is_held() {
                 let _saving = saves.hold();
                 time::sleep(SLOW_SAVE);
-                saved.store(true, Relaxed);
             }
         });
 
         let (cluster, answered) = (self.downgrade(), Arc::clone(&has_answered));
-        let early = Arc::clone(&is_early);
         self.observe_messages(move |event| {
             let Some(cluster) = cluster.upgrade().filter(|_| token.is_held()) else { return };
             if event.kind == RequestDelivered && event.to == name {
@@ -70,18 +66,6 @@ impl Cluster {
                 event.kind == ReplyDelivered && event.to == name
             };
             answered.fetch_or(is_answer && is_asked.load(Relaxed), Relaxed);
-
-            // The reply to another kind of request promises nothing about this save.
-            let is_promise = if cluster.answers_are_calls() {
-                event.kind == RequestSent && event.from == name
-            } else {
-                let is_reply = event.kind == ReplySent && event.to == name;
-                is_reply && (!has_method || cluster.purpose(event.method) == purpose)
-            };
-            early.fetch_or(
-                is_promise && is_asked.load(Relaxed) && !has_saved.load(Relaxed),
-                Relaxed,
-            );
         });
 
         ask();
@@ -94,24 +78,12 @@ impl Cluster {
         drop(active);
         let (was_saving, restarts, now) = (saving.is_held(), self.restarts(), sim::elapsed());
         self.restart(server);
-        // Shrinking may have omitted the crash.
+        // Shrinking may have omitted the crash. The note gives no advice, since a correct server can be saving too.
         if was_saving && self.restarts() > restarts {
-            let advice = if is_due && purpose == Purpose::Append && self.has_led_last(server) {
-                ". Check that a leader counts its own copy only after `save` has returned"
-            } else if is_early.load(Relaxed) {
-                ". Check that a server replies only after `save` has returned"
-            } else {
-                ""
-            };
             self.measures().note_on_failure(&format!(
-                "{server} crashed during a slow save, {}, so that save was lost{advice}",
+                "{server} crashed during a slow save, {}, so that save was lost",
                 at(now)
             ));
         }
-    }
-
-    fn has_led_last(&self, server: ServerId) -> bool {
-        let last = self.checker().ask(|history| history.elections.leaders().pop());
-        last.is_some_and(|(_, leader, _)| leader == server)
     }
 }
