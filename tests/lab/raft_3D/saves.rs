@@ -116,9 +116,9 @@ fn expect_save_before_reply(cluster: &Cluster) {
     let relaxed = cluster.relax_deadlines();
     cluster.connect(follower);
     cluster.applied_within(last, 3, AGREEMENT);
-    cluster.sleep(ELECTION_TIMEOUT / 5);
     is_slow.store(false, Relaxed);
     cluster.expect_applied(last, 3);
+    cluster.sleep(ELECTION_TIMEOUT / 5);
     drop(relaxed);
 
     // A reply promises nothing if it is a mere receipt, or if it rejects a snapshot that is outdated or not needed.
