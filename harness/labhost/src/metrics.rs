@@ -29,30 +29,36 @@ pub(crate) struct Metrics {
     pub(crate) commands: AtomicU64,
 }
 
+struct Figure {
+    name: &'static str,
+    value: u64,
+    help: &'static str,
+}
+
 impl Metrics {
-    /// Returns each figure's name, value and description.
-    fn figures(&self) -> [(&'static str, u64, &'static str); 10] {
+    fn figures(&self) -> [Figure; 10] {
         let status = self.server.status();
+        let figure = |name, value, help| Figure { name, value, help };
         let state_size = self.disk.contents().0.len();
         let is_extended = matches!(self.server, Running::Extended(_));
         let waiting = self.executor.in_flight.waiting();
         [
-            ("term", status.term, "The current term."),
-            ("is_leader", status.leads.into(), "1 if this server believes that it leads."),
-            ("has_extensions", is_extended.into(), "1 if it uses the extensions of Lab 6."),
-            ("commit_index", status.commit, "The last index known to be committed."),
-            ("last_index", status.last, "The index of the last entry in the log."),
-            ("raft_state_bytes", state_size as u64, "The size of the saved log."),
-            ("snapshot_bytes", self.disk.snapshot_size() as u64, "The size of the snapshot."),
-            ("waiting_clients", waiting as u64, "Clients held back by the writes in flight."),
-            ("saves_total", self.disk.saves(), "Saves since the start."),
-            ("commands_total", self.commands.load(Relaxed), "Commands since the start."),
+            figure("term", status.term, "The current term."),
+            figure("is_leader", status.leads.into(), "1 if this server believes that it leads."),
+            figure("has_extensions", is_extended.into(), "1 if it uses the extensions of Lab 6."),
+            figure("commit_index", status.commit, "The last index known to be committed."),
+            figure("last_index", status.last, "The index of the last entry in the log."),
+            figure("raft_state_bytes", state_size as u64, "The size of the saved log."),
+            figure("snapshot_bytes", self.disk.snapshot_size() as u64, "The size of the snapshot."),
+            figure("waiting_clients", waiting as u64, "Clients held back by the writes in flight."),
+            figure("saves_total", self.disk.saves(), "Saves since the start."),
+            figure("commands_total", self.commands.load(Relaxed), "Commands since the start."),
         ]
     }
 
     /// Returns the reply to `INFO`. It begins with the fields that clients read to learn what kind of Redis this is.
     pub(crate) fn info(&self) -> String {
-        let lines = self.figures().map(|(name, value, _)| format!("{name}:{value}\r\n"));
+        let lines = self.figures().map(|Figure { name, value, .. }| format!("{name}:{value}\r\n"));
         let (state, view) = (self.server.get_state(), self.server.view());
         let role = Role::of(state, view.as_ref());
         let leader = view.filter(|_| matches!(role, Role::Leader(_))).unwrap_or_default();
@@ -91,7 +97,7 @@ impl Metrics {
 
     fn text(&self) -> prometheus::Result<String> {
         let registry = Registry::new_custom(Some("raftd".to_owned()), None)?;
-        for (name, value, help) in self.figures() {
+        for Figure { name, value, help } in self.figures() {
             if name.ends_with("_total") {
                 register_int_counter_with_registry!(name, help, registry)?.inc_by(value);
             } else {
