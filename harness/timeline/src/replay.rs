@@ -71,6 +71,13 @@ impl State {
     }
 }
 
+/// What a leader knows about a follower.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Follower {
+    pub(crate) id: ServerId,
+    pub(crate) matched: LogIndex,
+}
+
 /// Accessors for use by the rules. They return types such as `Term` and `LogIndex` instead of plain integers.
 impl State {
     pub(crate) fn term(&self) -> Term {
@@ -101,9 +108,10 @@ impl State {
         self.holds(entry.index.0, entry.term.0)
     }
 
-    /// Returns each follower of a leader, with its `matchIndex`.
-    pub(crate) fn followers(&self) -> impl Iterator<Item = (ServerId, LogIndex)> {
-        self.followers.iter().map(|&(id, _, matched)| (ServerId(id), LogIndex(matched)))
+    pub(crate) fn followers(&self) -> impl Iterator<Item = Follower> {
+        self.followers
+            .iter()
+            .map(|&(id, _, matched)| Follower { id: ServerId(id), matched: LogIndex(matched) })
     }
 
     pub(crate) fn leads(&self) -> bool {

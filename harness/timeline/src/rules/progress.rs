@@ -2,16 +2,19 @@
 
 use super::commits::stores;
 use super::{Act, Context, Rule};
-use crate::replay::State;
+use crate::replay::{Follower, State};
 
 /// Checks that whenever a leader changes a follower's `matchIndex`, both servers really have the entry at that index.
 pub(super) fn check_match_indexes(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
     let is_elected = new.is_elected_since(old);
-    let is_changed = |now: &_| is_elected || old.followers().all(|before| before != *now);
-    for (id, matched) in new.followers().filter(|now| new.leads() && is_changed(now)) {
+    for follower @ Follower { id, matched } in new.followers().filter(|_| new.leads()) {
+        let is_changed = is_elected || old.followers().all(|before| before != follower);
         let Some(peer) = context.past.replay.servers.get(id.0) else { continue };
+        if !is_changed {
+            continue;
+        }
         let last = new.last_entry();
         // The entry may be in the leader's snapshot by now.
         let own = new.entry(matched).or_else(|| Some(context.past.committed.get(&matched)?.entry));
