@@ -294,7 +294,8 @@ impl Cluster {
         self.sleep(length);
 
         let early_campaign = watch.lock().early_campaign().filter(|_| own <= leaders);
-        if let Some([heard, when]) = early_campaign.map(|times| times.map(at)) {
+        if let Some(EarlyCampaign { answered_at, campaigned_at }) = early_campaign {
+            let (heard, when) = (at(answered_at), at(campaigned_at));
             Failure::liveness("a server started an election although it heard from its leader")
                 .servers([leader, follower])
                 .expected(format!(
@@ -322,14 +323,19 @@ struct Watch {
     campaigned_at: Option<Duration>,
 }
 
+/// An election that a follower began too soon after a reply to its leader.
+struct EarlyCampaign {
+    answered_at: Duration,
+    campaigned_at: Duration,
+}
+
 impl Watch {
-    /// Returns the times of a reply to the leader and of the election, if the election began too soon after it.
-    fn early_campaign(&self) -> Option<[Duration; 2]> {
+    fn early_campaign(&self) -> Option<EarlyCampaign> {
         let campaigned_at = self.campaigned_at?;
         // Ignore replies within the `DECIDED` grace period, because the follower may already have decided on the
         // election when it sent them.
         let forbids =
             |at: &&Duration| campaigns_too_soon(campaigned_at.saturating_sub(**at), DECIDED);
-        Some([*self.answered_at.iter().find(forbids)?, campaigned_at])
+        Some(EarlyCampaign { answered_at: *self.answered_at.iter().find(forbids)?, campaigned_at })
     }
 }
