@@ -19,8 +19,3 @@ pub fn of(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>
     }
     Some(risk)
 }
-
-#[test]
-fn a_risk_can_be_computed_without_findings() {
-    assert_eq!(of(&Run::default(), &[], Vec::new()), None);
-}

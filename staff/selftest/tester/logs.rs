@@ -73,14 +73,20 @@ fn a_topic_has_one_colour() {
 /// Without `LAB_LOG` a line is not even formatted.
 #[test]
 fn nothing_is_formatted_when_nobody_listens() {
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(["tester::logs::logs_what_must_not_be_formatted", "--exact", "--ignored"]);
+    let output = command.env_remove("LAB_LOG").env_remove("LAB_LOG_FILE").output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
+}
+
+#[test]
+#[ignore = "it is run by another"]
+fn logs_what_must_not_be_formatted() {
     struct Never;
     impl std::fmt::Debug for Never {
         fn fmt(&self, _: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
             panic!("it was formatted");
         }
-    }
-    if std::env::var_os("LAB_LOG").is_some() || std::env::var_os("LAB_LOG_FILE").is_some() {
-        return; // another subscriber listens
     }
     let outcome = labrt::sim::run(labrt::sim::Config::with_seed(1), || {
         tracing::error!(target: "vote", "{:?}", Never);
