@@ -63,7 +63,7 @@ pub struct Applied {
     /// `true` once a server has delivered a command with the wrong term.
     has_wrong_terms: bool,
     has_applied_after_restart: bool,
-    has_caught_up_by_snapshot: bool,
+    catch_ups: u64,
 }
 
 /// A committed entry, the server that applied it first, and when.
@@ -466,7 +466,7 @@ impl Applied {
             let failure = out_of_order(server, applied, index, now).observed(observed);
             return Err(failure.hint(hints::SNAPSHOT_ORDER));
         }
-        self.has_caught_up_by_snapshot |= self.known_progress(server).is_some() && index > applied;
+        self.catch_ups += u64::from(self.known_progress(server).is_some() && index > applied);
         let progress = &mut self.servers[server.0];
         (progress.applied, progress.has_received) = (index, true);
         progress.installed += 1;
@@ -606,8 +606,13 @@ impl Applied {
             (premises::TWO_LEADERS_COMMIT, committers.len() > 1),
             (premises::ENTRY_REPLACED, has_replaced_entry),
             (premises::RESTARTED_SERVER_APPLIES, self.has_applied_after_restart),
-            (premises::SNAPSHOT_INSTALLED, self.has_caught_up_by_snapshot),
+            (premises::SNAPSHOT_INSTALLED, self.catch_ups > 0),
         ]
+    }
+
+    /// Returns how often a snapshot has moved a service forward. One that a server has restarted from does not count.
+    pub fn catch_ups(&self) -> u64 {
+        self.catch_ups
     }
 
     /// Returns how many snapshots this server's Raft has passed to its service.

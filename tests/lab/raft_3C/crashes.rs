@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use labrpc::{Conditions, DelayRange};
-use labrt::{sim, thread, time};
+use labrt::{sim, time};
 use labstress::SlowDisks;
 use labstress::generated::{self, Part};
 use labtester::elections::SURELY_SAVED;
-use labtester::expect::{COMMIT, ELECTION_TIMEOUT, PROGRESS};
-use labtester::premises::{
-    ENTRY_REPLACED, LEADER_REPLACED, SLOW_SERVER_CRASHED, TWO_LEADERS_COMMIT,
-};
+use labtester::expect::ELECTION_TIMEOUT;
+use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
 use labtester::task::poll;
-use labtester::{Cluster, Purpose, requirements};
+use labtester::{Cluster, requirements};
 use raftapi::ServerId;
 
 use super::{crash_leaders, expect_recovery, lab_3c, restart_and_connect};
@@ -122,7 +120,7 @@ fn a_replaced_entry_survives_a_crash() {
 #[test]
 fn acknowledged_entries_survive_a_crash() {
     lab_3c("crashes right after entries")
-        .worth(1, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT, SLOW_SERVER_CRASHED])
+        .worth(1, &[OUTAGE_SURVIVED, TWO_LEADERS_COMMIT])
         .servers(5)
         .run(|cluster| {
             // A restarted server must apply its log again from the first command.
@@ -146,12 +144,8 @@ fn acknowledged_entries_survive_a_crash() {
                 restart_a_candidate_in_a_minority(cluster);
             }
 
-            // So far, saves took no time. Now one server's disk is slow: first a follower's, then the leader's.
-            for steps in [1, 0] {
-                commit_with_a_slow_disk(cluster, steps);
-            }
-
-            // Now every disk is slow. The slowest is first that of a candidate, and then that of a voter.
+            // So far, saves took no time. Now every disk is slow. In the election, the slowest is by turns that of a
+            // candidate and that of a voter.
             for savers_ahead in [0, 1, 0, 1] {
                 lead_on_slow_disks(cluster, savers_ahead);
                 expect_recovery(cluster);
@@ -162,46 +156,33 @@ fn acknowledged_entries_survive_a_crash() {
 /// Lets a bare majority elect a leader and commit commands while every save is slow. Whatever they rely on must be on
 /// their disks at that moment. They may take as long as they like.
 fn lead_on_slow_disks(cluster: &Cluster, savers_ahead: usize) {
-    let first = cluster.after(cluster.expect_settled_leader(), 1);
-    let majority = [0, 1, 2].map(|steps| cluster.after(first, steps));
+    // The old leader gets entries that no other server has. Then all servers crash.
+    let old_leader = cluster.expect_settled_leader();
+    cluster.disconnect(old_leader);
+    for _ in 0..8 {
+        cluster.propose(old_leader);
+    }
+    cluster.sleep(SURELY_SAVED);
     for server in cluster.servers() {
         cluster.crash(server);
     }
+
+    let majority = [1, 2, 3].map(|steps| cluster.after(old_leader, steps));
     SlowDisks::during(cluster, |disks| {
         for server in majority {
             restart_and_connect(cluster, server);
         }
         let Some(leader) = disks.check_an_election(&majority, savers_ahead) else { return };
-        let follower = majority.into_iter().find(|server| *server != leader);
-        for slowest in follower.into_iter().chain([leader]) {
+
+        // The old leader takes a follower's place, and learns the term. Its log is then first overwritten, and later
+        // extended.
+        cluster.disconnect(if leader == majority[0] { majority[1] } else { majority[0] });
+        restart_and_connect(cluster, old_leader);
+        cluster.sleep(ELECTION_TIMEOUT / 4);
+        for slowest in [old_leader, leader] {
             disks.check_commits(leader, slowest);
         }
     });
-}
-
-/// Restarts a server with a slow disk as soon as its copy of an entry counts. It is `steps` places after the leader.
-fn commit_with_a_slow_disk(cluster: &Cluster, steps: usize) {
-    // Leave the leader with a bare majority, so that it needs the slow server's copy.
-    let leader = cluster.expect_settled_leader();
-    let index = cluster.expect_agreement_of(5).next();
-    let majority = [0, 1, 2].map(|steps| cluster.after(leader, steps));
-    let (slow, others) = (majority[steps], cluster.all_but(&majority));
-    cluster.disconnect_each(&others);
-
-    // Its saves take 15 ms, and it crashes when its reply arrives or the entry is applied. A leader may send the entry
-    // while it saves, but must not count itself yet. `start` may wait for the disk, so another thread calls it.
-    let client = cluster.clone();
-    let propose = || drop(thread::spawn(move || client.propose(leader)));
-    let is_applied = || cluster.applied_within(index, 1, Duration::ZERO);
-    cluster.restart_on_answer(slow, Purpose::Append, COMMIT, propose, is_applied);
-    cluster.applied_within(index, 1, ELECTION_TIMEOUT / 5);
-
-    // It carries on with the two servers that missed the entry. If it has lost an applied entry, they commit another
-    // command at that index.
-    cluster.disconnect_each(&majority);
-    cluster.connect_each(&[slow, others[0], others[1]]);
-    cluster.expect_agreement_on(&cluster.command(), 3, PROGRESS + cluster.repairs());
-    expect_recovery(cluster);
 }
 
 /// Restarts a candidate that has two of five votes. It can reach only the server that has already voted for it, so it

@@ -8,10 +8,9 @@ use labrpc::NetEventKind;
 use labrt::time;
 use labstress::SlowDisks;
 use labtester::choices::ScenarioFault;
-use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
+use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::premises::{
-    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SLOW_SERVER_CRASHED,
-    SNAPSHOT_INSTALLED,
+    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
 };
 use labtester::{Cluster, Failure, Purpose, requirements, takes_snapshot_at, titles};
 use raftapi::harness::Disk as _;
@@ -42,7 +41,7 @@ fn a_snapshot_is_saved_immediately() {
 #[test]
 fn an_acknowledged_snapshot_survives_a_crash() {
     with_install("crashes right after a snapshot")
-        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, SLOW_SERVER_CRASHED])
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
         .run(|cluster| {
             for _ in 0..3 {
                 // A follower is down for so many commands that it needs a snapshot.
@@ -64,9 +63,6 @@ fn an_acknowledged_snapshot_survives_a_crash() {
 
             // So far, saves took no time, so even one that began after the reply was done before the crash.
             expect_save_before_reply(cluster);
-            for _ in 0..2 {
-                install_on_a_slow_disk(cluster);
-            }
             commit_on_slow_disks(cluster);
         });
 }
@@ -113,7 +109,8 @@ fn expect_save_before_reply(cluster: &Cluster) {
     });
 
     // A follower that saves very often may make no progress until its disk is fast again.
-    let relaxed = cluster.relax_deadlines();
+    let catch_ups = || cluster.checker().ask(|history| history.applied.catch_ups());
+    let (relaxed, earlier_catch_ups) = (cluster.relax_deadlines(), catch_ups());
     cluster.connect(follower);
     cluster.applied_within(last, 3, AGREEMENT);
     is_slow.store(false, Relaxed);
@@ -122,7 +119,9 @@ fn expect_save_before_reply(cluster: &Cluster) {
     drop(relaxed);
 
     // A reply promises nothing if it is a mere receipt, or if it rejects a snapshot that is outdated or not needed.
+    // A late retry of an old request may have brought the entries instead.
     let is_promise = !cluster.answers_are_calls()
+        && catch_ups() > earlier_catch_ups
         && cluster.newest_term() == term
         && cluster.all_faults_applied();
     if is_promise && is_early.load(Relaxed) {
@@ -136,20 +135,6 @@ fn expect_save_before_reply(cluster: &Cluster) {
             .hint("that the reply to InstallSnapshot is sent only after `save` has returned")
             .raise();
     }
-}
-
-/// Restarts a follower with a slow disk as soon as it has acknowledged a snapshot.
-fn install_on_a_slow_disk(cluster: &Cluster) {
-    let (follower, last) = leave_a_follower_behind(cluster);
-
-    // Its saves take 15 ms. If it replies before the save is done, it loses a snapshot that the leader counts on.
-    let connect = || cluster.connect(follower);
-    let has_caught_up = || cluster.applied_within(last, 3, Duration::ZERO);
-    cluster.restart_on_answer(follower, Purpose::Snapshot, PROGRESS, connect, has_caught_up);
-
-    // It must catch up without new commands, which would lead to another snapshot and hide the loss.
-    cluster.connect(follower);
-    cluster.expect_applied(last, 3);
 }
 
 /// Lets a leader commit commands while every save is slow, with the help of a follower that needs a snapshot first. Both

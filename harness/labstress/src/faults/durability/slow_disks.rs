@@ -5,6 +5,7 @@
 //! early counts while that server is still saving. Its saves last about a heartbeat interval, so a second request reaches
 //! it during a save in any design that has heartbeats.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use labrpc::NetEventKind;
@@ -185,7 +186,10 @@ impl SlowDisks<'_> {
         };
         let slowest = self.saves.lock().slowest;
         let slowest = if let Slowest::Server(server) = slowest { server } else { leader };
-        let restarted = [cluster.all_but(majority), vec![slowest]].concat();
+        // The first of them campaigns, and the one with the longest log is the likeliest to win.
+        let mut restarted = cluster.all_but(majority);
+        restarted.sort_by_key(|&server| Reverse(cluster.persister(server).raft_state_size()));
+        restarted.push(slowest);
         try_votes_after(cluster, &Coverage::of(&[]), &restarted, outage);
         Some(leader)
     }

@@ -134,7 +134,7 @@ impl Case {
                     player.play(context);
                 }
                 if director.part == Part::Votes {
-                    // The rule is `one_vote`. After a late reply, the pivot may know the term before it is asked.
+                    // The rule is `one_vote`. After a late reply, the pivot knows the term before it is asked.
                     for path in [Path::Vote, Path::VoteReply] {
                         player.play(Context { rule: 0, path, conditions: 0, is_slow: true });
                     }

@@ -79,7 +79,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
         late_reply = Some(network.delay(&[rival], &[pivot])?);
     }
     // Sometimes let the pivot learn the new term first, so that granting the vote changes only `votedFor`.
-    if let Some(reply) = late_reply.take_if(|_| director.chance(0.5)) {
+    if let Some(reply) = late_reply.take_if(|_| context.is_slow || director.chance(0.5)) {
         network.release(reply)?;
     }
     if context.is_slow {
