@@ -63,7 +63,7 @@ pub struct Applied {
     /// `true` once a server has delivered a command with the wrong term.
     has_wrong_terms: bool,
     has_applied_after_restart: bool,
-    catch_ups: u64,
+    last_catch_up: Option<Duration>,
 }
 
 /// A committed entry, the server that applied it first, and when.
@@ -466,7 +466,9 @@ impl Applied {
             let failure = out_of_order(server, applied, index, now).observed(observed);
             return Err(failure.hint(hints::SNAPSHOT_ORDER));
         }
-        self.catch_ups += u64::from(self.known_progress(server).is_some() && index > applied);
+        if self.known_progress(server).is_some() && index > applied {
+            self.last_catch_up = Some(now);
+        }
         let progress = &mut self.servers[server.0];
         (progress.applied, progress.has_received) = (index, true);
         progress.installed += 1;
@@ -606,13 +608,13 @@ impl Applied {
             (premises::TWO_LEADERS_COMMIT, committers.len() > 1),
             (premises::ENTRY_REPLACED, has_replaced_entry),
             (premises::RESTARTED_SERVER_APPLIES, self.has_applied_after_restart),
-            (premises::SNAPSHOT_INSTALLED, self.catch_ups > 0),
+            (premises::SNAPSHOT_INSTALLED, self.last_catch_up.is_some()),
         ]
     }
 
-    /// Returns how often a snapshot has moved a service forward. One that a server has restarted from does not count.
-    pub fn catch_ups(&self) -> u64 {
-        self.catch_ups
+    /// Returns when a snapshot last moved a service forward. One that a server has restarted from does not count.
+    pub fn last_catch_up(&self) -> Option<Duration> {
+        self.last_catch_up
     }
 
     /// Returns how many snapshots this server's Raft has passed to its service.

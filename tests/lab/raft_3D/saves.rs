@@ -5,12 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use labrpc::NetEventKind;
-use labrt::time;
+use labrt::{sim, time};
 use labstress::SlowDisks;
 use labtester::choices::ScenarioFault;
-use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
+use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
 use labtester::premises::{
-    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
+    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SLOW_SERVER_CRASHED,
+    SNAPSHOT_INSTALLED,
 };
 use labtester::{Cluster, Failure, Purpose, requirements, takes_snapshot_at, titles};
 use raftapi::harness::Disk as _;
@@ -41,7 +42,7 @@ fn a_snapshot_is_saved_immediately() {
 #[test]
 fn an_acknowledged_snapshot_survives_a_crash() {
     with_install("crashes right after a snapshot")
-        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, SLOW_SERVER_CRASHED])
         .run(|cluster| {
             for _ in 0..3 {
                 // A follower is down for so many commands that it needs a snapshot.
@@ -63,26 +64,35 @@ fn an_acknowledged_snapshot_survives_a_crash() {
 
             // So far, saves took no time, so even one that began after the reply was done before the crash.
             expect_save_before_reply(cluster);
+            for _ in 0..2 {
+                install_on_a_slow_disk(cluster);
+            }
             commit_on_slow_disks(cluster);
         });
 }
 
-/// Keeps a follower down for so many commands that it needs a snapshot, and restarts it without connecting it. Returns
-/// the follower, and the index of the last command.
-fn leave_a_follower_behind(cluster: &Cluster) -> (ServerId, LogIndex) {
+struct Behind {
+    leader: ServerId,
+    follower: ServerId,
+    /// The index of the last command.
+    last: LogIndex,
+}
+
+/// Keeps a follower down for so many commands that it needs a snapshot, and restarts it without connecting it.
+fn leave_a_follower_behind(cluster: &Cluster) -> Behind {
     let leader = cluster.expect_settled_leader();
     let follower = cluster.after(leader, 1);
     cluster.crash(follower);
     start_many(cluster, leader, MISSED);
     let last = agree(cluster, 2);
     cluster.restart(follower);
-    (follower, last)
+    Behind { leader, follower, last }
 }
 
 /// Checks that a follower with a slow disk has saved a snapshot by the time that it replies. A crash alone would not
 /// show this, since some leaders send a snapshot again even if it was acknowledged.
 fn expect_save_before_reply(cluster: &Cluster) {
-    let (follower, last) = leave_a_follower_behind(cluster);
+    let Behind { follower, last, .. } = leave_a_follower_behind(cluster);
     let (term, disk) = (cluster.newest_term(), cluster.persister(follower));
     let what = format!("each save of {follower} takes 15 ms");
     let is_slow = cluster.world().injects(ScenarioFault::HOLD_UP, &what);
@@ -109,8 +119,7 @@ fn expect_save_before_reply(cluster: &Cluster) {
     });
 
     // A follower that saves very often may make no progress until its disk is fast again.
-    let catch_ups = || cluster.checker().ask(|history| history.applied.catch_ups());
-    let (relaxed, earlier_catch_ups) = (cluster.relax_deadlines(), catch_ups());
+    let (relaxed, connected_at) = (cluster.relax_deadlines(), sim::elapsed());
     cluster.connect(follower);
     cluster.applied_within(last, 3, AGREEMENT);
     is_slow.store(false, Relaxed);
@@ -119,12 +128,12 @@ fn expect_save_before_reply(cluster: &Cluster) {
     drop(relaxed);
 
     // A reply promises nothing if it is a mere receipt, or if it rejects a snapshot that is outdated or not needed.
-    // A late retry of an old request may have brought the entries instead.
+    // It is not needed if a late retry of an old request has brought the entries instead.
+    let last_catch_up = || cluster.checker().ask(|history| history.applied.last_catch_up());
     let is_promise = !cluster.answers_are_calls()
-        && catch_ups() > earlier_catch_ups
         && cluster.newest_term() == term
         && cluster.all_faults_applied();
-    if is_promise && is_early.load(Relaxed) {
+    if is_promise && is_early.load(Relaxed) && last_catch_up() > Some(connected_at) {
         Failure::safety(titles::SNAPSHOT_NOT_SAVED)
             .servers([follower])
             .expected("a follower saves a snapshot before it replies (Raft Figures 2 and 13)")
@@ -137,11 +146,25 @@ fn expect_save_before_reply(cluster: &Cluster) {
     }
 }
 
+/// Restarts a follower with a slow disk as soon as it has acknowledged a snapshot. Unlike the check above, this also
+/// judges a design whose answers are calls, or that has only one method.
+fn install_on_a_slow_disk(cluster: &Cluster) {
+    let Behind { follower, last, .. } = leave_a_follower_behind(cluster);
+
+    // Its saves take 15 ms. If it replies before the save is done, it loses a snapshot that the leader counts on.
+    let connect = || cluster.connect(follower);
+    let has_caught_up = || cluster.applied_within(last, 3, Duration::ZERO);
+    cluster.restart_on_answer(follower, Purpose::Snapshot, PROGRESS, connect, has_caught_up);
+
+    // It must catch up without new commands, which would lead to another snapshot and hide the loss.
+    cluster.connect(follower);
+    cluster.expect_applied(last, 3);
+}
+
 /// Lets a leader commit commands while every save is slow, with the help of a follower that needs a snapshot first. Both
 /// take snapshots meanwhile. Whatever they rely on must be on their disks at that moment.
 fn commit_on_slow_disks(cluster: &Cluster) {
-    let (follower, _) = leave_a_follower_behind(cluster);
-    let leader = cluster.expect_one_leader();
+    let Behind { leader, follower, .. } = leave_a_follower_behind(cluster);
     SlowDisks::during(cluster, |disks| {
         cluster.disconnect_each(&cluster.all_but(&[leader, follower]));
         cluster.connect(follower);

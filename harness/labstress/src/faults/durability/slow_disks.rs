@@ -19,8 +19,8 @@ use labtester::text::span;
 use labtester::{Cluster, Purpose, marks};
 use labworld::token::Token;
 use parking_lot::Mutex;
-use raftapi::ServerId;
 use raftapi::harness::Disk as _;
+use raftapi::{LogIndex, ServerId};
 use rand::RngExt as _;
 
 use super::{AppliedEntry, Outage, try_majority, try_votes_after};
@@ -111,7 +111,11 @@ impl SlowDisks<'_> {
         for server in cluster.servers() {
             disks.slow_down(server, stream(&format!("slow disks/{server}")), token.clone());
         }
+        let earlier = disks.highest_applied();
         steps(&disks);
+        if disks.highest_applied() == earlier {
+            cluster.not_checked("saves on slow disks: no command was committed in time");
+        }
         drop(slow);
         cluster.sleep(2 * SLOWEST_SAVE);
     }
@@ -128,6 +132,10 @@ impl SlowDisks<'_> {
                 saves.lock().unfinished.retain(|other| *other != save);
             }
         });
+    }
+
+    fn highest_applied(&self) -> LogIndex {
+        self.cluster.checker().ask(|history| history.applied.highest())
     }
 
     fn set_slowest(&self, slowest: Slowest) {
@@ -171,10 +179,7 @@ impl SlowDisks<'_> {
             elected = majority.iter().find_map(leads);
             elected.is_some()
         });
-        let Some((leader, term)) = elected else {
-            cluster.not_checked("an election with slow disks: no leader was elected in time");
-            return None;
-        };
+        let (leader, term) = elected?;
         if cluster.newest_term() > term {
             return Some(leader);
         }
@@ -210,7 +215,7 @@ impl SlowDisks<'_> {
             }
         });
 
-        let highest = || cluster.checker().ask(|history| history.applied.highest());
+        let highest = || self.highest_applied();
         let saves = || cluster.servers().map(|id| cluster.persister(id).saves()).sum::<u64>();
         let (first, mut examined, mut probes) = (highest(), (highest(), saves()), 0);
         while sim::elapsed() < end + SLOWEST_SAVE && probes < PROBES {
