@@ -17,7 +17,7 @@ fn mix(x: u64) -> u64 {
 }
 
 #[allow(clippy::disallowed_types, reason = "it is never iterated, so its order does not matter")]
-type Map<V> = std::collections::HashMap<u64, V, BuildHasherDefault<DefaultHasher>>;
+pub(crate) type Map<K, V> = std::collections::HashMap<K, V, BuildHasherDefault<DefaultHasher>>;
 
 /// The set of operations that have taken effect, stored as two bitsets: one for operations that returned, and one for
 /// pending (open) operations.
@@ -90,7 +90,7 @@ impl Placed {
 /// Positions visited so far. `S` is the type of the states.
 pub(crate) struct Cache<S> {
     /// The positions, keyed by hash. Collisions are resolved by linear probing.
-    entries: Map<Entry<S>>,
+    entries: Map<u64, Entry<S>>,
     /// The number of bitset words compared so far.
     pub(crate) compared: u64,
     /// The size of the cached positions in bytes, excluding any heap data owned by their states. The size is computed

@@ -98,6 +98,7 @@ mod model_search;
 mod search;
 mod survey;
 mod text;
+mod unanswered;
 mod verdict;
 
 pub use anomaly::{Anomaly, anomaly};

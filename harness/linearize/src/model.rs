@@ -43,7 +43,8 @@
 //! ```
 //!
 //! In the worst case, the search time is exponential in the number of overlapping operations.
-//! Implementing [`Model::key`] and [`Model::is_read_only`] avoids most of that cost. For a store
+//! Implementing [`Model::key`] and [`Model::is_read_only`] avoids most of that cost. An operation
+//! that never returned overlaps all later ones, but costs little if a later write would undo it. For a store
 //! with only get, put and append, [`check`](crate::check) is much faster.
 
 use std::collections::BTreeMap;

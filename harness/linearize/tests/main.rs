@@ -4,4 +4,5 @@
 
 mod effort;
 mod properties;
+mod unanswered;
 mod verdicts;

@@ -95,6 +95,16 @@ pub(crate) fn unique(turns: usize, wrong: u32) -> impl Strategy<Value = History>
     histories(turns, wrong, kind)
 }
 
+/// Generates single-key histories in which most operations never return.
+pub(crate) fn mostly_unanswered(turns: usize) -> impl Strategy<Value = History> {
+    let lossy = |kind| histories_with_losses(turns, 12, 10, kind);
+    prop_oneof![
+        lossy(one_key(2, (3, FRESH), (0, ""), text("a|b|c|d", 0..=1))),
+        lossy(one_key(2, (3, "|a|b"), (0, ""), text("a|b|c", 0..=1))),
+        lossy(one_key(2, (2, "|a|b"), (2, "a|b"), text("a|b", 0..=3))),
+    ]
+}
+
 /// A placeholder value, which `play` replaces with a letter that has not been written yet.
 const FRESH: &str = "?";
 
@@ -124,13 +134,23 @@ enum Ending {
 
 /// Generates histories whose length is at most `turns`. `wrong` is the approximate number of incorrect operations for
 /// every 17 correct ones.
-pub(crate) fn histories(turns: usize, wrong: u32, (ops, answers): Kind) -> BoxedStrategy<History> {
+pub(crate) fn histories(turns: usize, wrong: u32, kind: Kind) -> BoxedStrategy<History> {
+    histories_with_losses(turns, wrong, 1, kind)
+}
+
+/// `lost` is the weight of each way in which an operation can go unanswered.
+fn histories_with_losses(
+    turns: usize,
+    wrong: u32,
+    lost: u32,
+    (ops, answers): Kind,
+) -> BoxedStrategy<History> {
     let right = prop_oneof![
         9 => Just(Ending::Right),
         5 => Just(Ending::Slow),
-        1 => Just(Ending::LostReply),
-        1 => Just(Ending::Late),
-        1 => Just(Ending::LostRequest),
+        lost => Just(Ending::LostReply),
+        lost => Just(Ending::Late),
+        lost => Just(Ending::LostRequest),
     ];
     let answer = (answers, any::<bool>()).prop_map(|(output, took)| Ending::Wrong(output, took));
     let stale = (0..3_usize).prop_map(Ending::Stale);

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestCaseResult};
 
 use super::brute_force::{Constraint, Store, apply, constraints, has_order, of_key, verify_order};
-use super::histories::{histories, of_all_kinds, two_keys};
+use super::histories::{histories, mostly_unanswered, of_all_kinds, two_keys};
 use super::{bump, for_each};
 
 /// A model of a store with get, put and append. If `knows_reads` is set, it tells the search that gets are read-only.
@@ -43,12 +43,27 @@ impl Model for Strings {
 
 #[test]
 fn verdicts_agree_with_brute_force() {
+    compare_with_brute_force(of_all_kinds(14, 6), Budget::default());
+}
+
+#[test]
+fn verdicts_agree_with_brute_force_if_most_operations_are_unanswered() {
+    compare_with_brute_force(mostly_unanswered(18), Budget::default());
+}
+
+/// With few steps, the search that repeats unanswered operations decides many histories.
+#[test]
+fn verdicts_agree_with_brute_force_on_a_small_budget() {
+    compare_with_brute_force(mostly_unanswered(18), Budget::of_steps(100));
+}
+
+fn compare_with_brute_force(histories: impl Strategy<Value = linearize::History>, budget: Budget) {
     let [yes, no] = [const { Cell::new(0) }; 2];
-    for_each(4000, of_all_kinds(14, 6), |history| {
+    for_each(4000, histories, |history| {
         let all = constraints(&history);
         for knows_reads in [false, true] {
             let model = Strings { knows_reads };
-            match check_model(&model, &history, Budget::default()) {
+            match check_model(&model, &history, budget) {
                 Verdict::Linearizable(orders) => {
                     bump(&yes);
                     for (_, operation) in &all {
@@ -63,7 +78,7 @@ fn verdicts_agree_with_brute_force() {
                     prop_assert!(!has_order(&all));
                     counterexample_is_true(&of_key(&all, &found.key), &found)?;
                 }
-                Verdict::Unknown { .. } => panic!("so small a history was not decided"),
+                Verdict::Unknown { .. } => prop_assert_ne!(budget, Budget::default()),
             }
         }
         Ok(())
