@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 
+use crate::foreign_locks;
 use crate::place::file_line;
 use crate::sim::{Failure, FailureKind};
 use crate::watchdog::Progress;
@@ -65,7 +66,8 @@ pub(crate) fn exempt_this_thread() {
 /// A stray is a thread that some unknown run started with `std::thread::spawn`, and that then called labrt. The rerun
 /// waits until no other call to this function is in progress, so any new stray must come from the rerun.
 ///
-/// If the first attempt failed and the rerun passes, the first attempt's failure is returned.
+/// A run is also repeated if another test has [disturbed](foreign_locks) it. If the first attempt failed and the rerun
+/// passes, the first attempt's failure is returned.
 #[track_caller]
 pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
     // After a failed run, this function may wait briefly for a stray thread to appear. Waiting after every failure
@@ -74,6 +76,7 @@ pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) 
     static HAS_WAITED: AtomicBool = AtomicBool::new(cfg!(target_os = "linux"));
 
     crate::harness_only!("sim::tracing_strays");
+    let play = || foreign_locks::undisturbed(&play, &has_failed);
     let shared = TURNS.read();
     let before = STRAYS.load(Relaxed);
     let has_stray = || STRAYS.load(Relaxed) != before;

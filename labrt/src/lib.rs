@@ -134,6 +134,7 @@ pub mod sync;
 mod task;
 pub mod thread;
 pub mod time;
+mod turns;
 mod unit_test;
 mod watchdog;
 

@@ -5,13 +5,14 @@
 
 use std::fmt;
 use std::panic::Location;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::dying;
 #[doc(hidden)]
 pub use crate::kernel::Clock;
-use crate::kernel::{self, Kill, NodeId};
+use crate::kernel::{self, Kill, NewClock, NodeId};
+use crate::local;
 use crate::mode::{Mode, act, ask, mode};
 use crate::real;
 use crate::sim::TaskInfo;
@@ -89,7 +90,8 @@ impl Node {
     #[track_caller]
     pub fn new(name: &str) -> Self {
         crate::harness_only!("Node::new");
-        Node::of(act(|| real::add_node(name), |kernel| kernel.add_node(name)))
+        let clock = if drift_hook().is_some() { NewClock::Kept } else { NewClock::Reset };
+        Node::of(act(|| real::add_node(name, clock), |kernel| kernel.add_node(name, clock)))
     }
 
     /// Returns the calling task's node. Returns the node `main` if called from one of the test's own tasks, or from an
@@ -200,6 +202,8 @@ impl Node {
 
     /// Sets the rate of the node's clock, relative to virtual time. Waits that have already begun are not affected.
     ///
+    /// In a `raftlab` scenario, all incarnations of a node share one clock. Elsewhere, each starts with an accurate one.
+    ///
     /// # Panics
     ///
     /// Panics if `rate` is not a positive, finite number.
@@ -208,8 +212,16 @@ impl Node {
             rate > 0.0 && rate.is_finite(),
             "the rate of a clock must be positive and finite, not {rate}"
         );
-        let real = || real::node(self.id).set_clock_rate(real::now(), rate);
-        act(real, |kernel| kernel.set_clock_rate(self.id, rate));
+        let mut id = self.id;
+        if let Some(happens) = drift_hook() {
+            if !happens(&self.name, rate) {
+                return;
+            }
+            let real = || real::latest_incarnation(&self.name);
+            id = ask(real, |kernel| kernel.latest_incarnation(&self.name)).unwrap_or(id);
+        }
+        let real = || real::node(id).set_clock_rate(real::now(), rate);
+        act(real, |kernel| kernel.set_clock_rate(id, rate));
     }
 
     /// Returns the node's clock. Must be called in a simulation.
@@ -226,6 +238,23 @@ impl Node {
     pub fn skip_wait(&self, most: Duration) -> Duration {
         Duration::from_nanos(ask(|| 0, |kernel| kernel.skip_wait(self.id, kernel::to_nanos(most))))
     }
+}
+
+type DriftHook = Arc<dyn Fn(&str, f64) -> bool + Send + Sync>;
+
+/// From now on, a new incarnation continues the clock of the previous one. `happens` is called with the node's name and
+/// the new rate before each [change of rate](Node::set_clock_rate), and can veto it.
+#[doc(hidden)]
+#[track_caller]
+pub fn keep_clocks(happens: impl Fn(&str, f64) -> bool + Send + Sync + 'static) {
+    crate::harness_only!("node::keep_clocks");
+    if let Some(hook) = local::of_labrt::<OnceLock<DriftHook>>() {
+        hook.get_or_init(|| Arc::new(happens));
+    }
+}
+
+fn drift_hook() -> Option<DriftHook> {
+    local::of_labrt::<OnceLock<DriftHook>>()?.get().cloned()
 }
 
 /// Terminates the calling node and all of its tasks. This is the simulated equivalent of [`std::process::exit`].

@@ -2,6 +2,7 @@
 
 use std::panic::{self, Location};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::Duration;
 
@@ -29,7 +30,6 @@ pub use crate::observe::{ObserveError, is_observing, observe, try_observe};
 pub use crate::outcome::{
     Difference, Failure, FailureKind, OutOfThreads, Outcome, Summary, TaskInfo,
 };
-use crate::real;
 use crate::scheduler::Scheduler;
 #[doc(hidden)]
 pub use crate::stall::{
@@ -37,7 +37,10 @@ pub use crate::stall::{
 };
 #[doc(hidden)]
 pub use crate::watchdog::output::while_writing;
+#[doc(hidden)]
+pub use crate::watchdog::unwatched;
 use crate::watchdog::{Progress, Watchdog, cpu_time};
+use crate::{foreign_locks, real, turns};
 
 /// `false` if this crate was compiled without optimization.
 #[doc(hidden)]
@@ -121,14 +124,16 @@ fn run_job(
         return (real::run(config, started_at, main), Trace::default());
     }
     let progress = Arc::new(Progress::default());
+    let _active = turns::enter(&progress, foreign_locks::start_of(&config.name));
     let registered = Registered::new(&progress);
     let mut watchdog = Watchdog::new(progress.clone(), config.patience);
     let (running, finished) = crossbeam_channel::bounded::<real::Never>(0);
     let on_one_thread = config.backend == Backend::Coroutines;
+    let shared = Arc::clone(&progress);
     let simulation = move || {
         let _running = running;
-        progress.attach();
-        let mut end = Scheduler::run(Kernel::new(config, trace, progress), main, started_at);
+        shared.attach();
+        let mut end = Scheduler::run(Kernel::new(config, trace, shared), main, started_at);
         let result = end.failure.take().map_or(Ok(()), Err);
         let trace = end.trace.take().unwrap_or_default();
         // Windows measures CPU time in 16 ms ticks, which is longer than most runs take.
@@ -151,6 +156,9 @@ fn run_job(
     let (mut outcome, trace, held) =
         thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic));
     heap::inherit(held);
+    if progress.is_disturbed.load(Relaxed) {
+        foreign_locks::WAS_DISTURBED.set(true);
+    }
     if let Some(failure) = registered.failure(outcome.report.virtual_time, outcome.result.is_err())
     {
         outcome.result = Err(failure);

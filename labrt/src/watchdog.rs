@@ -18,7 +18,8 @@ use parking_lot::Mutex;
 use self::gauge::Gauge;
 pub(crate) use self::gauge::cpu_time;
 use crate::blame::Stall;
-use crate::budget::heap::Refused;
+use crate::budget::heap::{CEILING, Refused};
+use crate::kernel;
 use crate::place::file_line;
 use crate::sim::{Failure, FailureKind, TaskInfo};
 use crate::stack::{call_site, frames_of_lab_code};
@@ -36,9 +37,12 @@ pub(crate) struct Progress {
     visits: AtomicU64,
     /// `true` while the running task is on a server or client, as opposed to the main node, which runs the test itself.
     is_away: AtomicBool,
-    /// A counter that is incremented when a nested run (`sim::run_aside`) begins and again when it ends. It is
-    /// therefore odd while this run is waiting for a nested run.
+    /// A counter that is incremented when a wait for another run begins, and again when it ends.
     other_runs: AtomicU64,
+    /// The same for the harness's own work inside a task; see [`unwatched`].
+    checks: AtomicU64,
+    /// `true` if another test's timing has changed the schedule; see `foreign_locks.rs`.
+    pub(crate) is_disturbed: AtomicBool,
     /// The length of all finished waits for a helper thread, and the start of the current one.
     helped: Mutex<(Duration, Option<Instant>)>,
     /// The identity of each task, indexed by slot, so that a failure can name the stuck task.
@@ -91,11 +95,14 @@ impl Progress {
         self.at(Some(location));
     }
 
-    /// Marks the running task as waiting for a nested run, until the returned guard is dropped. The watchdog does not
+    /// Marks the running task as waiting for another run, until the returned guard is dropped. The watchdog does not
     /// report the task as stuck during that time.
     pub(crate) fn wait_for_another_run(&self) -> impl Drop {
-        self.other_runs.fetch_add(1, Relaxed);
-        DropGuard::new(&self.other_runs, |runs| _ = runs.fetch_add(1, Relaxed))
+        odd_until_dropped(&self.other_runs)
+    }
+
+    pub(crate) fn is_waiting_for_another_run(&self) -> bool {
+        self.other_runs.load(Relaxed) % 2 == 1
     }
 
     /// Stops the wall clock of the watchdog's measurements until the returned guard is dropped. They do not restart, or a
@@ -149,6 +156,22 @@ impl Progress {
     }
 }
 
+fn odd_until_dropped(counter: &AtomicU64) -> impl Drop {
+    counter.fetch_add(1, Relaxed);
+    DropGuard::new(counter, |counter| _ = counter.fetch_add(1, Relaxed))
+}
+
+/// Calls `check`, and charges neither its time nor its memory to the running task. `check` must limit both itself, and
+/// must not wait.
+#[track_caller]
+pub fn unwatched<T>(check: impl FnOnce() -> T) -> T {
+    crate::harness_only!("sim::unwatched");
+    let progress = kernel::try_with(|kernel| Arc::clone(&kernel.progress));
+    let _checking = progress.as_deref().map(|progress| odd_until_dropped(&progress.checks));
+    let _ceiling = DropGuard::new(CEILING.replace(i64::MAX), |ceiling| CEILING.set(ceiling));
+    check()
+}
+
 /// Tasks on the main node run the test itself, so their CPU time limit is multiplied by this factor.
 const MAIN: u32 = 4;
 
@@ -183,7 +206,8 @@ pub(crate) struct Watchdog {
 struct Seen {
     steps: u64,
     visits: u64,
-    other_runs: u64,
+    /// The counters that are odd while the task's time is not its own.
+    excuses: [u64; 2],
     is_away: bool,
     at: Instant,
     thread: Option<Arc<Gauge>>,
@@ -216,7 +240,7 @@ impl Seen {
             steps: progress.steps.load(Relaxed),
             is_away: progress.is_away.load(Relaxed),
             visits: progress.visits.load(Relaxed),
-            other_runs: progress.other_runs.load(Relaxed),
+            excuses: [&progress.other_runs, &progress.checks].map(|count| count.load(Relaxed)),
         }
     }
 
@@ -333,7 +357,8 @@ impl Watchdog {
     /// measurements has ended or been interrupted, it restarts from the new snapshot.
     fn look(&mut self) -> Seen {
         let now = Seen::now(&self.progress);
-        let has_waited = now.other_runs % 2 == 1 || now.other_runs != self.period.other_runs;
+        let has_waited =
+            now.excuses.iter().any(|count| count % 2 == 1) || now.excuses != self.period.excuses;
         let is_fresh =
             has_waited || now.at - self.called > STOPPED || now.thread != self.period.thread;
         self.called = now.at;

@@ -9,9 +9,9 @@
 
 mod common;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, RwLock, mpsc};
+use std::sync::{Arc, Barrier, LazyLock, Mutex, RwLock, mpsc};
 
 use raftlab::boot::{Persister, SnapshotWrite};
 use raftlab::codec::{from_bytes, to_bytes};
@@ -203,23 +203,100 @@ fn tasks_may_wait_for_a_real_thread() {
     });
 }
 
-/// A real thread, like a parallel test that logs, often holds a lock that no task holds during a call.
+/// Runs [`busy`] as the test `name`, and returns for each seed when its rounds ended.
+fn moments<S: Default + Send + Sync + 'static>(
+    name: &str,
+    work: fn(&S, &Step),
+) -> BTreeMap<u64, Vec<Duration>> {
+    let all = Arc::new(parking_lot::Mutex::new(BTreeMap::new()));
+    let shared = Arc::clone(&all);
+    scenario("a shared lock").default_runs(20).run_as(name.to_owned(), move |world, seed| {
+        // A repeated run replaces the earlier one.
+        shared.lock().insert(seed.0, Vec::new());
+        let (all, began) = (Arc::clone(&shared), Instant::now());
+        busy(world, move |state, step| {
+            work(state, &step);
+            let now = began.elapsed();
+            all.lock().entry(seed.0).or_default().push(now);
+        });
+    });
+    all.lock().clone()
+}
+
+/// Runs three tests with this `work` in parallel, while nothing is known about their locks, and then one at a time.
+fn keep_their_runs<S: Default + Send + Sync + 'static>(name: &str, work: fn(&S, &Step)) {
+    let names = [1, 2, 3].map(|number| format!("{name}_{number}"));
+    let parallel = std::thread::scope(|threads| {
+        let tests = names.each_ref().map(|name| threads.spawn(move || moments(name, work)));
+        tests.map(|test| test.join().expect("it passes"))
+    });
+    assert!(parallel == names.map(|name| moments(&name, work)));
+}
+
 #[test]
-fn a_lock_that_is_shared_with_another_test_changes_no_run() {
+fn parallel_tests_may_share_a_std_lock() {
+    static LOCK: Mutex<()> = Mutex::new(());
+    keep_their_runs("std", |(): &(), step| send_under(&LOCK, step));
+}
+
+#[test]
+fn parallel_tests_may_share_parking_lot_locks() {
+    static MUTEX: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    static RWLOCK: LazyLock<Box<parking_lot::RwLock<()>>> = LazyLock::new(Box::default);
+    keep_their_runs("mutex", |(): &(), step| {
+        let _held = MUTEX.lock();
+        step.send();
+    });
+    keep_their_runs("rwlock", |(): &(), step| {
+        let _read = (step.number % 2 == 0).then(|| RWLOCK.read());
+        let _written = (step.number % 2 == 1).then(|| RWLOCK.write());
+        step.send();
+    });
+}
+
+#[test]
+fn parallel_tests_may_share_a_simulated_lock() {
+    static LOCK: raftlab::sync::Mutex<()> = raftlab::sync::Mutex::new(());
+    keep_their_runs("simulated", |(): &(), step| {
+        let _held = if step.number % 2 == 0 { Some(LOCK.lock()) } else { LOCK.try_lock() };
+        nap();
+    });
+}
+
+/// Each run waits until the other test has one too.
+#[test]
+#[ignore = "it must not share its process with tests that run alone"]
+fn two_tests_that_log() {
     static LOG: Mutex<()> = Mutex::new(());
-    let moments = || {
-        let moments = Arc::new(Mutex::new(Vec::new()));
-        let shared = Arc::clone(&moments);
-        scenario("a shared lock").default_runs(30).run(move |world| {
-            let (moments, began) = (Arc::clone(&shared), Instant::now());
-            busy(world, move |(): &(), step| {
-                drop(LOG.lock());
+    static BOTH: Barrier = Barrier::new(2);
+    let test = |name: &str| {
+        scenario("a log").default_runs(20).run_as(name.to_owned(), |world, _| {
+            BOTH.wait();
+            busy(world, |(): &(), step| {
                 step.send();
-                let now = began.elapsed();
-                moments.lock().unwrap().push(now);
+                let _held = LOG.lock();
+                std::thread::sleep(Duration::from_micros(20));
             });
         });
-        moments.lock().unwrap().clone()
+    };
+    std::thread::scope(|threads| _ = (threads.spawn(|| test("a")), threads.spawn(|| test("b"))));
+}
+
+#[test]
+fn tests_that_only_log_run_in_parallel() {
+    let (passes, report) = run("two_tests_that_log", &[]);
+    assert!(passes, "{report}");
+}
+
+/// A real thread, like a plain test that logs, often holds a lock that no task holds during a call.
+#[test]
+fn a_lock_that_is_shared_with_a_thread_changes_no_run() {
+    static LOG: Mutex<()> = Mutex::new(());
+    let moments = || {
+        moments("logs", |lock, step| {
+            drop(LOG.lock());
+            send_under(lock, step);
+        })
     };
     let (alone, is_over) = (moments(), Arc::new(AtomicBool::new(false)));
     let must_stop = Arc::clone(&is_over);

@@ -89,8 +89,11 @@ impl Kernel {
     /// Blocks this OS thread until no other large run is under way in this process; see `LARGE`.
     fn wait_for_turn(&self) {
         static LARGE_RUN: Mutex<Weak<Progress>> = Mutex::new(Weak::new());
-        let is_other =
-            |run: Arc<Progress>| !Arc::ptr_eq(&run, &self.progress) && !run.abandoned.load(Relaxed);
+        let is_other = |run: Arc<Progress>| {
+            // A run that waits for its turn may be waiting for this one.
+            let is_running = !run.abandoned.load(Relaxed) && !run.is_waiting_for_another_run();
+            is_running && !Arc::ptr_eq(&run, &self.progress)
+        };
         loop {
             let mut large_run = LARGE_RUN.lock();
             if !large_run.upgrade().is_some_and(is_other) {

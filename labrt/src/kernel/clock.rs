@@ -63,6 +63,15 @@ impl Rate {
     }
 }
 
+/// The clock with which a node restarts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NewClock {
+    /// It shows virtual time.
+    Reset,
+    /// It continues that of the previous incarnation.
+    Kept,
+}
+
 /// A node's clock, from its latest jump or change of rate on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clock(Rate);

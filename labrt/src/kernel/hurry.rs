@@ -20,13 +20,28 @@ pub(crate) struct Hurry {
     grace: u32,
     /// How often tasks have given way since `queue` was last empty.
     turns: u32,
-    /// The latest step that found a lock held, and how often it did.
-    tries: (u64, u32),
+    /// The latest wait for a foreign lock, after the step and the number of labrt calls at which it last tried.
+    contention: ((u64, u32), Contention),
     /// `true` while tasks run although the test is over. They may then miss what it has dropped, so they cannot fail it.
     pub(crate) is_over: bool,
 }
 
+/// One task's attempts to take a foreign lock.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Contention {
+    /// Identifies the code that wants the lock.
+    pub(crate) place: u64,
+    pub(crate) tries: usize,
+    /// How often the run has passed its [turn](crate::turns) on.
+    pub(crate) passes: u32,
+    pub(crate) has_given_way: bool,
+}
+
 impl Hurry {
+    fn next_turn(&self) -> u32 {
+        if self.queue.is_empty() { 0 } else { self.turns + 1 }
+    }
+
     #[inline]
     pub(super) fn next(&mut self) -> Option<u32> {
         self.queue.pop_front().inspect(|_| self.grace = GRACE)
@@ -44,19 +59,27 @@ impl Kernel {
         self.tasks.iter().any(|task| task.is_interrupted)
     }
 
-    /// Notes that the running task has found a lock held, and returns how often it has in this step. Returns `None` if
-    /// giving way cannot help.
-    pub(crate) fn count_contention(&mut self) -> Option<u32> {
-        self.current.filter(|&slot| self.task(slot).state == State::Running)?;
-        let has_others = !self.hurry.queue.is_empty() || self.has_interrupted_tasks();
-        let Hurry { queue, turns, tries, .. } = &mut self.hurry;
-        *turns = if queue.is_empty() { 0 } else { *turns + 1 };
-        *tries = (self.switches, if tries.0 == self.switches { tries.1 + 1 } else { 1 });
-        (has_others && *turns < MAX_TURNS).then_some(tries.1)
+    /// Returns the wait that the running task is in, or a new one if the task has moved on since.
+    pub(crate) fn contention_at(&self, place: u64) -> Contention {
+        let (moment, latest) = self.hurry.contention;
+        let continues = moment == (self.switches, self.calls) && latest.place == place;
+        if continues { latest } else { Contention { place, ..Contention::default() } }
+    }
+
+    pub(crate) fn remember(&mut self, contention: Contention) {
+        self.hurry.contention = ((self.switches, self.calls), contention);
+    }
+
+    /// Returns `true` if the running task can give way, and that might help.
+    pub(crate) fn can_hurry(&self) -> bool {
+        self.current.is_some_and(|slot| self.task(slot).state == State::Running)
+            && (!self.hurry.queue.is_empty() || self.has_interrupted_tasks())
+            && self.hurry.next_turn() < MAX_TURNS
     }
 
     /// Schedules the interrupted tasks, and then the running task, which must suspend.
     pub(crate) fn hurry(&mut self) {
+        self.hurry.turns = self.hurry.next_turn();
         let mut tasks: Vec<u32> = self.live_tasks().into_iter().map(|(_, slot)| slot).collect();
         tasks.retain(|&slot| self.task(slot).is_interrupted);
         // A scenario may rely on a paused node standing still, so its tasks are the last resort.

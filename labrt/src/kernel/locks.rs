@@ -154,10 +154,11 @@ impl Kernel {
         self.held.iter().any(|held| held.lock == lock && Some(held.slot) != self.current)
     }
 
-    /// Returns `true` if nothing in this run explains why the running task cannot take `lock`. An abandoned task may have
-    /// leaked its guard.
-    pub(crate) fn may_be_held_elsewhere(&self, lock: Key) -> bool {
-        self.abandoned.is_none() && self.current.is_some_and(|slot| !self.is_blocked(slot, lock))
+    /// Returns `true` if a task of this run keeps the running task or event from taking `lock`.
+    pub(crate) fn is_held_in_this_run(&self, lock: Key) -> bool {
+        self.current
+            .map_or_else(|| self.is_held_by_another(lock), |slot| self.is_blocked(slot, lock))
+            || self.leaked.contains(&lock)
     }
 
     /// Returns a number of at least 2³² that no other simulation in this process has.
@@ -229,7 +230,9 @@ impl Kernel {
         let mut seen = 0;
         self.held.retain(|held| {
             seen += usize::from(held.slot == slot);
-            held.slot != slot || seen <= kept
+            let is_kept = held.slot != slot || seen <= kept;
+            self.leaked.extend((!is_kept).then_some(held.lock));
+            is_kept
         });
     }
 

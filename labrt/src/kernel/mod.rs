@@ -44,7 +44,8 @@ use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
 pub use clock::Clock;
-pub(crate) use clock::{ORIGIN, Rate, to_nanos};
+pub(crate) use clock::{NewClock, ORIGIN, Rate, to_nanos};
+pub(crate) use hurry::Contention;
 pub(crate) use locks::{Access, Users};
 pub(crate) use nodes::{MAIN_NODE, NodeId};
 pub(crate) use stalls::Stalls;
@@ -168,6 +169,8 @@ pub(crate) struct Kernel {
     pub(crate) max_calls: u32,
     /// The locks that tasks hold, in the order in which they were acquired.
     held: Vec<Held>,
+    /// The locks whose guards have been abandoned.
+    leaked: Vec<Key>,
     /// The value of [`Users`] for a lock that several tasks of this run have acquired.
     several_users: u64,
     /// The tasks that are queued for any `RwLock`, in order of arrival. Each task appears at most once.
@@ -243,6 +246,7 @@ impl Kernel {
             calls: 0,
             max_calls: MAX_OPERATIONS,
             held: Vec::new(),
+            leaked: Vec::new(),
             several_users,
             requests: Vec::new(),
             queue: Vec::new(),

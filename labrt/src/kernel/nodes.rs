@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::clock::Rate;
+use super::clock::{NewClock, Rate};
 use super::tasks::State;
 use super::{Kernel, Runnable};
 use crate::rand::{Rng, node_stream};
@@ -46,12 +46,19 @@ impl NodeState {
 }
 
 impl Kernel {
+    pub(crate) fn latest_incarnation(&self, name: &str) -> Option<NodeId> {
+        self.nodes.iter().rposition(|node| *node.name == *name).map(NodeId)
+    }
+
     /// Creates a new incarnation of the node called `name`.
-    pub(crate) fn add_node(&mut self, name: &str) -> NodeId {
-        let earlier = self.nodes.iter().rev().find(|node| *node.name == *name);
+    pub(crate) fn add_node(&mut self, name: &str, clock: NewClock) -> NodeId {
+        let earlier = self.latest_incarnation(name).map(|NodeId(id)| &self.nodes[id]);
         let (name, incarnation) = earlier
             .map_or_else(|| (Arc::from(name), 0), |node| (node.name.clone(), node.incarnation + 1));
         let mut node = NodeState::new(self.config.seed, name, incarnation);
+        if let Some(earlier) = earlier.filter(|_| clock == NewClock::Kept) {
+            node.rate = earlier.rate;
+        }
         node.date_lead = earlier.map_or(0, |earlier| node.lead_after(earlier, self.now));
         self.nodes.push(node);
         NodeId(self.nodes.len() - 1)

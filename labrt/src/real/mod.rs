@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use crate::backend::{Job, Signal};
 use crate::dying::{self, Frame, Heir};
 use crate::hook::Panic;
-use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
+use crate::kernel::{self, MAIN_NODE, NewClock, NodeId, to_nanos};
 use crate::local::Locals;
 use crate::mode::{Mode, mode, set_mode};
 use crate::node::Killed;
@@ -241,14 +241,25 @@ pub(crate) fn node(id: NodeId) -> Arc<Node> {
     with(|context| context.run.node(id))
 }
 
-pub(crate) fn add_node(name: &str) -> NodeId {
+pub(crate) fn add_node(name: &str, clock: NewClock) -> NodeId {
+    let earlier = latest_incarnation(name).filter(|_| clock == NewClock::Kept);
+    let rate = earlier.map(|earlier| *node(earlier).rate.lock());
     let run = with(|context| context.run.clone());
     let mut nodes = run.nodes.lock();
     let incarnation = nodes.iter().filter(|node| *node.name == *name).count();
     let incarnation = u32::try_from(incarnation).expect("fewer than 2^32 restarts");
     let id = NodeId(nodes.len());
     nodes.push(Node::new(run.config.seed, id, name.into(), incarnation));
+    if let Some(rate) = rate {
+        *nodes[id.0].rate.lock() = rate;
+    }
     id
+}
+
+pub(crate) fn latest_incarnation(name: &str) -> Option<NodeId> {
+    with(|context| {
+        context.run.nodes.lock().iter().rposition(|node| *node.name == *name).map(NodeId)
+    })
 }
 
 /// If a dying task has waited this long for another, it assumes that the other was abandoned.

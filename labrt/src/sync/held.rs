@@ -15,6 +15,7 @@ use crate::sim::FailureKind;
 use crate::stall;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
+use crate::turns;
 
 /// What reports say that a task waits for.
 pub(super) const MUTEX: &str = "a mutex";
@@ -102,7 +103,8 @@ pub(super) fn wait<G>(
 
 /// Takes a lock unless a task of this run is in the way.
 ///
-/// Another test may hold a `static` lock for a moment. Its timing must not change this run, so that wait is in real time.
+/// Another test may hold a `static` lock. Its timing must not change this run, so that wait is in real time.
+#[inline]
 pub(super) fn take_in_this_run<G>(
     lock: Key,
     limit: Limit,
@@ -111,25 +113,29 @@ pub(super) fn take_in_this_run<G>(
     let mut pauses = 0;
     loop {
         let guard = try_take();
-        if guard.is_some() || limit != Limit::Never || !pause_for_another_test(lock, &mut pauses) {
+        if guard.is_some() {
             return guard;
         }
+        if !may_be_held_by_another_test(lock, limit, pauses) {
+            return try_take(); // the other run may just have ended
+        }
+        turns::pause(pauses);
+        pauses += 1;
     }
 }
 
 /// Returns `false` if the lock is held in this run, or has been held for so long that its guard was probably forgotten.
-fn pause_for_another_test(lock: Key, pauses: &mut u32) -> bool {
-    // About a second in all, which is less than the watchdog allows.
-    const PAUSE: Duration = Duration::from_micros(500);
+fn may_be_held_by_another_test(lock: Key, limit: Limit, pauses: u32) -> bool {
+    /// About a second in all, besides the waits for other runs. That is less than the watchdog allows.
     const PAUSES: u32 = 2000;
 
-    let is_elsewhere = kernel::with(|kernel| kernel.may_be_held_elsewhere(lock));
-    if !is_elsewhere || dying::is_dying() || *pauses == PAUSES {
-        return false;
-    }
-    *pauses += 1;
-    std::thread::sleep(PAUSE);
-    true
+    let is_live_wait = limit == Limit::Never && !dying::is_dying();
+    let is_elsewhere = |kernel: &mut kernel::Kernel| {
+        // The kernel does not know which locks an event holds.
+        let awaits_threads = is_live_wait && kernel.current.is_some();
+        !kernel.is_held_in_this_run(lock) && (awaits_threads || turns::has_rivals(&kernel.progress))
+    };
+    mode() == Mode::Simulated && pauses < PAUSES && kernel::with(is_elsewhere)
 }
 
 /// Unwraps the result of a `try_lock` made during `sim::observe`. If the lock was already held (`None`), aborts the

@@ -58,7 +58,8 @@ macro_rules! mutex {
                 if matches!(mode(), Mode::Simulated | Mode::Real) {
                     preemption_point();
                 }
-                let Some(inner) = self.try_take().filter(|_| !lingers(self.key())) else {
+                let inner = held::take_in_this_run(self.key(), Limit::Now, || self.try_take());
+                let Some(inner) = inner.filter(|_| !lingers(self.key())) else {
                     return stall::after(None);
                 };
                 if mode() == Mode::Simulated {

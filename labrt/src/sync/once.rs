@@ -7,7 +7,7 @@ use std::time::Duration;
 
 pub use parking_lot::OnceState;
 
-use crate::{kernel, task, time};
+use crate::{kernel, task, time, turns};
 
 /// Runs an initializer once, like `parking_lot::Once`.
 ///
@@ -72,6 +72,7 @@ impl Once {
     fn claim(&self) -> Option<OnceState> {
         let own = kernel::try_with(|kernel| kernel.run_id()).unwrap_or(REAL_TIME);
         let is_idle = |state| matches!(state, NEW | POISONED).then_some(own);
+        let mut pauses = 0_u32;
         loop {
             match self.state.try_update(SeqCst, SeqCst, is_idle) {
                 Ok(NEW) => return Some(OnceState::New),
@@ -79,8 +80,9 @@ impl Once {
                 Err(DONE) => return None,
                 Err(other) if other == own => time::sleep(POLL),
                 // The timing of another test must not change this run.
-                Err(_) => std::thread::sleep(POLL),
+                Err(_) => turns::pause(pauses),
             }
+            pauses = pauses.saturating_add(1);
         }
     }
 

@@ -105,6 +105,22 @@ fn the_end_of_a_run_may_drop_its_channels() {
 }
 
 #[test]
+fn a_static_lock_may_be_held_by_another_run_for_long() {
+    static MUTEX: Mutex<()> = Mutex::new(());
+    let (send_held, held) = std::sync::mpsc::channel();
+    let holder = std::thread::spawn(move || {
+        run(Config::default(), move || {
+            let _held = MUTEX.lock();
+            send_held.send(()).unwrap();
+            std::thread::sleep(2000 * MS);
+        })
+    });
+    held.recv().unwrap();
+    assert!(run(Config::default(), || MUTEX.try_lock().is_some()).result.unwrap());
+    holder.join().unwrap().result.unwrap();
+}
+
+#[test]
 fn a_static_lock_that_another_test_holds_does_not_change_the_run() {
     static MUTEX: Mutex<()> = Mutex::new(());
     static RWLOCK: RwLock<()> = RwLock::new(());

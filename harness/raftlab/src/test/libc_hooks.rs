@@ -7,6 +7,7 @@
 #![expect(clippy::disallowed_methods, reason = "waits for threads outside the simulation")]
 
 use std::ffi::{c_int, c_long, c_void};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 use std::time::Duration;
 use std::{io, mem, ptr, thread};
@@ -17,12 +18,8 @@ use libc::{FUTEX_PRIVATE_FLAG, FUTEX_WAIT, FUTEX_WAIT_BITSET, SYS_futex};
 /// libc's `syscall`, once ours has been called.
 static LIBC: AtomicPtr<c_void> = AtomicPtr::new(ptr::null_mut());
 
-/// How long a task waits for a std lock before it concludes that the holder is not a thread of another test.
-static PATIENCE: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 250_000_000 };
-
-/// The same for the other locks, as a pause in microseconds after each try. They yield only seven times, and must not
-/// switch tasks later, when they have queued a thread-local variable.
-const PAUSES: [u64; 4] = [10, 200, 4000, 80_000];
+/// The number of stack frames that identify a [`place`]. Without optimization, a lock's own code has up to ten.
+const FRAMES: c_int = 16;
 
 /// Defines the two functions in the calling crate. Returns `false` if the program has its own `syscall`.
 ///
@@ -61,14 +58,15 @@ unsafe extern "C" fn on_syscall(
             LIBC.store(libc::dlsym(libc::RTLD_NEXT, c"syscall".as_ptr()), Relaxed);
         }
         let real: unsafe extern "C" fn(c_long, ...) -> c_long = mem::transmute(LIBC.load(Relaxed));
-        let outlasts = |_| {
-            real(number, word, FUTEX_WAIT | FUTEX_PRIVATE_FLAG, value, &raw const PATIENCE) != 0
-                && io::Error::last_os_error().kind() == io::ErrorKind::TimedOut
+        let wait = |time: Duration| {
+            let time = libc::timespec { tv_sec: time.as_secs().cast_signed(), tv_nsec: time.subsec_nanos().into() };
+            real(number, word, FUTEX_WAIT | FUTEX_PRIVATE_FLAG, value, &raw const time) == 0
+                || io::Error::last_os_error().kind() != io::ErrorKind::TimedOut
         };
         #[expect(clippy::cast_possible_truncation, clippy::cast_possible_wrap, reason = "both are passed as `int`")]
         let [kind, expected] = [operation as c_int, value as c_int];
         let is_wait_of_std = number == SYS_futex && kind == FUTEX_WAIT_BITSET | FUTEX_PRIVATE_FLAG && timeout == 0;
-        if is_wait_of_std && !(expected == -1 && is_parker(word)) && give_way(outlasts) {
+        if is_wait_of_std && !(expected == -1 && is_parker(word)) && give_way(place, wait) {
             return 0; // a spurious wake-up, after which std tries again
         }
         real(number, word, operation, value, timeout, fifth, sixth)
@@ -82,12 +80,20 @@ fn is_parker(word: usize) -> bool {
         && word.wrapping_sub(unsafe { mem::transmute_copy(&thread::current()) }) < 64
 }
 
+/// Identifies the code that wants a lock, by its return addresses. `sched_yield` is not told the address of the lock.
+fn place() -> u64 {
+    let mut frames = [ptr::null_mut(); FRAMES as usize];
+    // SAFETY: the array has room for that many addresses.
+    unsafe { libc::backtrace(frames.as_mut_ptr(), FRAMES) };
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(frames)
+}
+
 extern "C" fn on_yield() -> c_int {
-    let outlasts = |tries: u32| {
-        let pause = PAUSES.get(tries as usize - 1);
-        pause.inspect(|micros| thread::sleep(Duration::from_micros(**micros))).is_none()
+    let wait = |time| {
+        thread::sleep(time);
+        false
     };
-    if !give_way(outlasts) {
+    if !give_way(place, wait) {
         // SAFETY: this system call has no arguments, and cannot fail.
         unsafe { libc::syscall(libc::SYS_sched_yield) };
     }
