@@ -35,6 +35,7 @@
 mod bandwidth;
 pub mod choices;
 pub mod client;
+mod clocks;
 #[doc(hidden)]
 pub mod fault;
 #[doc(hidden)]

@@ -231,7 +231,7 @@ choice  17 restart
         ("choice  17 restart", "choice 17 restarts", a_choice),
         ("choice  17 restart", "choice 17 restart 3", a_choice),
         ("seed    0x5eed", "seed zz", "expected a number, such as 0x5eed"),
-        ("version 1", "version 8", "this tester supports versions 1 to 7"),
+        ("version 1", "version 9", "this tester supports versions 1 to 8"),
         ("fails", "why", a_line),
     ];
     for (line, instead, accepted) in wrong {

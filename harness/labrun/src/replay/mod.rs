@@ -30,6 +30,8 @@
 //! - Version 7 is written for every `raftlab::test::scenario`. Its run has the test's own stall points if the file lists
 //!   a stall, and no stalls otherwise. In the run of an earlier version, `crash_at_saves` crashes a server only after a
 //!   save, and directories behave as on ext4 unless the scenario calls `require_directory_syncs`.
+//! - Version 8 replaces it. A clock keeps its rate across a restart, and drifts only if the file lists that, as in
+//!   `fault drift 1`.
 
 mod fit;
 mod former_names;
@@ -71,6 +73,8 @@ pub struct Replay {
     stall_points: Option<StallPoints>,
     /// `true` if the run has the library's [stricter defaults](crate::Test::strict).
     is_strict: bool,
+    /// `true` if a clock keeps its rate across a restart.
+    keeps_clocks: bool,
 }
 
 impl FromStr for Replay {
@@ -92,6 +96,7 @@ impl FromStr for Replay {
             kept: nothing,
             stall_points: None,
             is_strict: false,
+            keeps_clocks: false,
         };
         let mut values = BTreeMap::new();
         for Line { number, text, key, value, .. } in lines(text) {
@@ -181,7 +186,7 @@ impl Line<'_> {
 /// Describes the valid values for a key, for use in error messages.
 fn what_is_accepted(key: &str) -> &'static str {
     match key {
-        "version" => "this tester supports versions 1 to 7",
+        "version" => "this tester supports versions 1 to 8",
         "seed" => "expected a number, such as 0x5eed",
         "fault" => "expected `all`, or a verb and a number, such as `crash 17`",
         "command" => "expected `all`, or a verb and a number, such as `agree 3`",
@@ -239,6 +244,7 @@ impl Replay {
             kept: options.kept.clone(),
             stall_points: None,
             is_strict: case.test.make_strict.is_some(),
+            keeps_clocks: case.test.make_strict.is_some(),
         };
         if !replay.is_strict && replay.lists(Verb::Preempt) {
             replay.stall_points = Some(case.stall_points(options));
@@ -253,6 +259,7 @@ impl Replay {
             may_stall: self.stall_points.is_some() || self.is_strict && self.lists(Verb::Preempt),
             stall_points: self.stall_points,
             may_be_strict: self.is_strict,
+            may_keep_clocks: self.keeps_clocks,
             ..RunOptions::usual(settings)
         }
     }
@@ -263,7 +270,7 @@ impl Replay {
 
     /// Applies one line of the file. Returns `None` if it is invalid.
     fn set(&mut self, key: &str, value: &str) -> Option<()> {
-        let Replay { test, seed, fails, kept, stall_points, is_strict } = self;
+        let Replay { test, seed, fails, kept, stall_points, is_strict, keeps_clocks } = self;
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
             "version" if value == "1" => {
@@ -271,6 +278,7 @@ impl Replay {
             }
             "version" if value == "2" || value == "3" => {}
             "version" if value == "7" => *is_strict = true,
+            "version" if value == "8" => (*is_strict, *keeps_clocks) = (true, true),
             "version" => {
                 let points = match value {
                     "4" => StallPoints::Preemptions,
@@ -328,12 +336,13 @@ impl Replay {
     /// Formats the file, appending each note to the line with the matching event name.
     fn noted(&self, notes: impl IntoIterator<Item = (String, String)>) -> String {
         let notes: BTreeMap<String, String> = notes.into_iter().collect();
-        let Replay { test, seed, fails, kept, stall_points, is_strict } = self;
+        let Replay { test, seed, fails, kept, stall_points, is_strict, keeps_clocks } = self;
         let mut faults = kept.faults.clone();
         let has_all_scenario_faults =
             faults.as_mut().is_none_or(|faults| faults.remove(&Step::ALL_SCENARIO_FAULTS));
         let needs_version_3 = self.lists(Verb::ShortWait) || self.lists(Verb::TornSize);
         let version = match stall_points {
+            _ if *keeps_clocks => 8,
             _ if *is_strict => 7,
             Some(StallPoints::BothSides) => 6,
             Some(StallPoints::Everywhere) => 5,

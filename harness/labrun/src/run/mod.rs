@@ -72,6 +72,8 @@ pub(crate) struct RunOptions {
     pub(crate) stall_points: Option<StallPoints>,
     /// `false` for a replay file that predates the library's [stricter defaults](Test::strict).
     pub(crate) may_be_strict: bool,
+    /// `false` for a replay file in whose run a restart resets the server's clock.
+    pub(crate) may_keep_clocks: bool,
     /// `true` if faults, commands and messages are recorded.
     pub(crate) record: bool,
     /// `true` to suppress panic messages.
@@ -105,6 +107,7 @@ impl RunOptions {
             may_stall: true,
             stall_points: None,
             may_be_strict: true,
+            may_keep_clocks: true,
             record: false,
             quiet: false,
             time_limit: None,
@@ -350,6 +353,7 @@ impl TestCase {
         let seeds_std_hashers = self.test.seeds_std_hashers();
         let (has_stalls, stall_points) = (self.has_stalls(options), self.stall_points(options));
         let make_strict = self.test.make_strict.filter(|_| options.may_be_strict);
+        let keeps_clocks = make_strict.is_some() && options.may_keep_clocks;
         move |recording| {
             if seeds_std_hashers {
                 sim::seed_std_hashers();
@@ -368,6 +372,9 @@ impl TestCase {
             }
             if let Some(make_strict) = make_strict {
                 make_strict(&world);
+            }
+            if keeps_clocks {
+                world.keep_clocks();
             }
             if has_stalls {
                 world.stall_tasks();
