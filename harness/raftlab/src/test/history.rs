@@ -79,7 +79,13 @@ where
         let history = History(Arc::new(Shared { model, history: Mutex::default() }));
         let [ended, failing, drawn] = [(); 3].map(|()| history.clone());
         world.at_end(move || ended.check());
-        world.before_failing(move || failing.check());
+        // An inconclusive check must not hide the failure that the scenario has found.
+        world.before_failing(move || {
+            let failure = failing.failure(Budget::default());
+            if let Some(violation) = failure.filter(|it| it.verdict == labworld::Verdict::Safety) {
+                violation.raise();
+            }
+        });
         world.record(move |run| drawn.draw(run));
         history
     }
@@ -115,7 +121,8 @@ where
 
     fn failure(&self, budget: Budget) -> Option<Failure> {
         let history = self.0.history.lock();
-        Some(match check_model(&self.0.model, &history, budget) {
+        let unanswered = history.operations().iter().filter(|it| it.returned.is_none());
+        Some(match sim::unwatched(|| check_model(&self.0.model, &history, budget)) {
             Verdict::Linearizable(_) => return None,
             Verdict::NotLinearizable(found) => Failure::safety("what clients saw is not linearizable")
                 .expected("each operation takes effect at one instant between its call and its return, as in the model")
@@ -126,7 +133,11 @@ where
                 ))
                 .always(),
             Verdict::Unknown { used_up, .. } => Failure::undecided_history()
-                .observed(format!("the checker ran out of {used_up} on {} operations", history.len()))
+                .observed(format!(
+                    "the checker gave up: it ran out of {used_up} on {} operations, {} of them unanswered",
+                    history.len(),
+                    unanswered.count()
+                ))
                 .hint("whether you can reduce overlapping or unanswered operations, or implement `Model::key` and `Model::is_read_only`")
                 .with_history(history.operations().iter().map(|operation| describe(operation) + "\n").collect()),
         })
