@@ -8,7 +8,7 @@
 //! who holds the lock, and a task must not give way to another test, whose timing would then change the run:
 //!
 //! 1. The task waits briefly in real time, which suffices for a logger's lock.
-//! 2. Its run takes a [turn](crate::turns), after which no other run can release the lock.
+//! 2. Its run takes a turn (see `turns.rs`), after which no other run can release the lock.
 //! 3. The task gives way. From now on its test runs alone, and skips the wait at this place in the code.
 //! 4. If the lock is still held, no task of this run was the holder. The run is *disturbed*, and is repeated.
 

@@ -312,6 +312,35 @@ fn a_lock_that_is_shared_with_a_thread_changes_no_run() {
     is_over.store(true, SeqCst);
 }
 
+/// The thread holds the lock for so long that the task suspects a stalled task of its own run.
+#[test]
+fn a_run_that_gave_way_to_a_thread_is_repeated() {
+    static LOG: Mutex<()> = Mutex::new(());
+    static HOLDS_LEFT: AtomicU64 = AtomicU64::new(0);
+    let moments = || {
+        moments("slow", |senders: &AtomicU64, step| {
+            let is_another_interrupted = senders.fetch_add(1, SeqCst) > 0;
+            let count_down = |left: u64| left.checked_sub(1);
+            if is_another_interrupted && HOLDS_LEFT.try_update(SeqCst, SeqCst, count_down).is_ok() {
+                let (send_held, held) = mpsc::channel();
+                std::thread::spawn(move || {
+                    let _held = LOG.lock();
+                    send_held.send(()).unwrap();
+                    std::thread::sleep(Duration::from_millis(400));
+                });
+                held.recv().unwrap();
+            }
+            drop(LOG.lock());
+            step.send();
+            senders.fetch_sub(1, SeqCst);
+        })
+    };
+    let alone = moments();
+    HOLDS_LEFT.store(2, SeqCst);
+    assert!(moments() == alone);
+    assert_eq!(HOLDS_LEFT.load(SeqCst), 0);
+}
+
 #[test]
 fn a_race_between_two_critical_sections_is_found() {
     scenario("a gap").expect_failure("an update is lost", |world| {
