@@ -66,6 +66,7 @@ fn check_key<M: Model>(
     // If several unanswered operations can explain the same result, the exact search must try every way to divide them.
     // The other search need not, and what it cannot get past is a violation too.
     if exact.unanswered.len() > FEW
+        && !exact.unanswered.effects_add_up()
         && let Verdict::NotLinearizable(found) = search(Effects::Repeatedly).run(budget)
     {
         exact.impossible = Some(found.operation);
@@ -221,18 +222,15 @@ impl<'a, M: Model> Search<'a, M> {
     fn unanswered_moves(&mut self) -> Vec<Move<M::State>> {
         let before = self.state().clone();
         let called = self.unanswered.called_before(self.next_return().place);
-        let mut items: Vec<usize> = called
-            .iter()
-            .copied()
-            .filter(|&item| !self.placed.contains(item))
-            .take(FEW + 1)
-            .collect();
-        if items.len() > FEW {
-            let answered: Vec<usize> = self.list.callable().collect();
-            let called = called.len();
-            items = Vec::from_iter(self.unanswered.useful(&before, called, &answered));
-            items.retain(|&item| !self.placed.contains(item));
-        }
+        let unused = called.iter().copied().filter(|&item| !self.placed.contains(item));
+        let items: Vec<usize> =
+            if self.unanswered.effects_add_up() || unused.clone().nth(FEW).is_none() {
+                unused.collect()
+            } else {
+                let answered: Vec<usize> = self.list.callable().collect();
+                let useful = self.unanswered.useful(&before, called.len(), &answered);
+                useful.into_iter().filter(|&item| !self.placed.contains(item)).collect()
+            };
         self.steps += items.len() as u64;
 
         // An unanswered operation may be left out of the order. So skip one that changes nothing, and one that undoes the

@@ -57,6 +57,9 @@ pub(crate) struct Unanswered<'a, M: Model> {
     row_of: Map<(StateId, usize), RowId>,
     /// The pairs that end with this answered item, or else with an unanswered one.
     pairs: Map<(RowId, Option<usize>), Pairs>,
+    /// How many items [`useful`](Self::useful) has been asked about, and how many of them any other would undo.
+    examined: usize,
+    undone: usize,
     pub(crate) used: Budget,
 }
 
@@ -72,6 +75,8 @@ impl<'a, M: Model> Unanswered<'a, M> {
             rows: Numbered::new(),
             row_of: Map::default(),
             pairs: Map::default(),
+            examined: 0,
+            undone: 0,
             used: Budget::NOTHING,
         }
     }
@@ -95,19 +100,29 @@ impl<'a, M: Model> Unanswered<'a, M> {
     ) -> BTreeSet<usize> {
         let state = self.number(state.clone());
         let row = self.row(state, called);
-        let mut useful = BTreeSet::new();
-        for second in answered.iter().copied().map(Some).chain([None]) {
-            if !self.pairs.contains_key(&(row, second)) {
-                let pairs = self.find_pairs(row, second);
-                self.pairs.insert((row, second), pairs);
-            }
-            let by_itself = second.map_or(Some(state), |second| self.step(state, second));
-            let pairs = self.pairs[&(row, second)].iter();
-            useful.extend(
-                pairs.filter(|(end, _)| Some(**end) != by_itself).flat_map(|(_, first)| first),
-            );
+        let mut useful = BTreeSet::from_iter(self.firsts(state, row, None));
+        self.examined += called;
+        self.undone += called - useful.len();
+        for &second in answered {
+            useful.extend(self.firsts(state, row, Some(second)));
         }
         useful
+    }
+
+    /// Returns `true` once it is clear that the items seldom undo each other, as in a counter. Nearly all are useful then.
+    pub(crate) fn effects_add_up(&self) -> bool {
+        self.examined > 10 * self.undone + 1000
+    }
+
+    /// Returns the items that make a difference to `second`, or to any unanswered item if that is `None`.
+    fn firsts(&mut self, state: StateId, row: RowId, second: Option<usize>) -> Vec<usize> {
+        if !self.pairs.contains_key(&(row, second)) {
+            let pairs = self.find_pairs(row, second);
+            self.pairs.insert((row, second), pairs);
+        }
+        let by_itself = second.map_or(Some(state), |second| self.step(state, second));
+        let pairs = self.pairs[&(row, second)].iter().filter(|(end, _)| Some(**end) != by_itself);
+        pairs.flat_map(|(_, firsts)| firsts).copied().collect()
     }
 
     fn row(&mut self, state: StateId, called: usize) -> RowId {

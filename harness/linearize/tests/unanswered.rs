@@ -79,7 +79,9 @@ fn culprit(history: &History<Op, u64>, knows_reads: bool) -> Option<OpId> {
 
 #[test]
 fn a_stale_read_is_found_whether_or_not_values_repeat() {
-    for (values, knows_reads) in [(u64::MAX, true), (u64::MAX, false), (5, true), (100, false)] {
+    for (values, knows_reads) in
+        [(u64::MAX, true), (u64::MAX, false), (1, true), (5, true), (100, false)]
+    {
         let mut history = lossy(values);
         assert_eq!(culprit(&history, knows_reads), None);
         let stale = perform(&mut history, None, 0);

@@ -69,7 +69,7 @@ fn both_readings_go_on_while_the_server_is_down() {
     });
 }
 
-/// Its failure needs the slow clock of S0 to outlive the restart. The other faults are redundant.
+/// It fails only if the slow clock of S0 outlives the restart. The drift of S1 is redundant.
 #[test]
 #[ignore = "it fails on purpose"]
 fn a_lease_on_a_slow_clock() {

@@ -30,7 +30,11 @@ impl Model for Cell {
             std::thread::sleep(self.delay);
             return output.is_none_or(|read| read == value).then_some(*value);
         };
-        Some(if self.is_checksum { value.wrapping_mul(1_000_003).wrapping_add(*written) } else { *written })
+        Some(if self.is_checksum {
+            value.wrapping_mul(1_000_003).wrapping_add(*written)
+        } else {
+            *written
+        })
     }
 }
 
