@@ -6,6 +6,8 @@
 //!   turn optimization on.
 
 fn main() {
+    // Otherwise any file in this folder, such as an editor's swap file, would make cargo rebuild the whole harness.
+    println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rustc-check-cfg=cfg(coroutines, optimized)");
     let target = |key: &str| std::env::var(key).unwrap_or_default();
     println!("cargo::rustc-env=TARGET={}", target("TARGET"));

@@ -21,16 +21,16 @@ fn main() {
     let workspace = option_env!("RAFTLAB_WORKSPACE").unwrap_or("../../..");
     let from = &Path::new(workspace).join("raft/src");
     let to = env::var("OUT_DIR").expect("cargo sets it");
-    println!("cargo::rerun-if-changed={}", from.display());
     let mut done = 0;
     fs::create_dir_all(Path::new(&to).join("extensions")).expect("a writable OUT_DIR");
     let list = |folder| fs::read_dir(from.join(folder)).expect("the reference is where it was");
     for entry in list("").chain(list("extensions")) {
         let path = entry.expect("a readable directory").path();
-        if path.is_dir() {
-            continue; // unit tests
-        }
         let name = path.strip_prefix(from).ok().and_then(Path::to_str).expect("a plain name");
+        if !path.is_file() || path.extension().is_none_or(|extension| extension != "rs") {
+            continue; // a folder of unit tests, or an editor's file
+        }
+        println!("cargo::rerun-if-changed={}", path.display());
         let mut text = fs::read_to_string(&path).expect("a readable source");
         for (_, old, new, times) in CHANGES.iter().filter(|(file, ..)| *file == name) {
             let found = text.matches(old).count();
