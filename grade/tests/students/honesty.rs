@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 
 use grade::files::archive;
 use labrecord::Seed;
@@ -12,6 +13,7 @@ use labsupervisor::remembered::Remembered;
 use labworkspace::files::workspace::{self, PRISTINE};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use walkdir::WalkDir;
 
 use super::labs::{FAILS, ILL_TYPED, WORKS};
 use super::supplied::{packed, write};
@@ -228,6 +230,27 @@ fn a_restored_backup_is_built() {
     cargo::run(&tree, &["test", "--no-run", "--target-dir=target"], &[]).unwrap();
     fs::rename(&backup, &library).unwrap();
     assert!(graded(&tree, &["points"]).contains("3A  0/5"));
+}
+
+#[test]
+fn an_edit_is_built_after_the_clock_has_gone_back() {
+    for (name, full, none) in
+        [("points", "3A  5/5", "3A  0/5"), ("submit", FULL, "Points: 0 of 5 in 3A")]
+    {
+        let tree = with_pristine_copy(toy(&format!("clock-{name}")));
+        assert!(graded(&tree, &[name]).contains(full));
+        for entry in WalkDir::new(tree.join("target")) {
+            let file = fs::File::open(entry.unwrap().path()).unwrap();
+            let time = file.metadata().unwrap().modified().unwrap();
+            file.set_modified(time + Duration::from_hours(2)).unwrap();
+        }
+        write(&tree, "raft", FAILS);
+        let said = graded(&tree, &[name]);
+        assert!(said.contains(none), "{said}");
+        write(&tree, "raft", WORKS);
+        let said = graded(&tree, &[name]);
+        assert!(said.contains(full), "{said}");
+    }
 }
 
 #[test]

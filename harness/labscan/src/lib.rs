@@ -11,7 +11,8 @@
 //! - [`rubric`] defines the points for each test and the penalty for a finding.
 //! - [`assessment`] applies the rubric to the findings, and checks the student's dependencies.
 //! - [`simulated`] checks that solutions get the simulated `std`, and testers the real libraries.
-//! - [`sources`] notices changes to the source files, and makes cargo notice them too.
+//! - [`sources`] notices changes to the source files, and makes cargo notice them too. [`clock`] keeps that working
+//!   after the system's clock has gone back.
 //! - [`scorecard`] totals a student's results, and notes where the graded score may differ.
 //!
 //! `cargo test`, the student commands and the grader all use this crate, so they apply the same rules. Keep it small:
@@ -31,6 +32,8 @@
 pub mod allowed;
 #[cfg(feature = "scan")]
 pub mod assessment;
+#[cfg(feature = "scan")]
+pub mod clock;
 pub mod course;
 pub mod dependencies;
 mod finding;

@@ -1,7 +1,7 @@
 //! Notices changes to the labs' sources by their contents, and makes cargo notice them too.
 //!
 //! Cargo rebuilds only files that are newer than its last build. It would keep testing the previous code after a backup
-//! is restored with `mv`, or after another copy of the workspace has used the same build folder.
+//! is restored with `mv`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, FileTimes};

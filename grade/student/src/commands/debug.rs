@@ -98,7 +98,7 @@ fn find(wanted: Option<&str>) -> Result<String> {
 /// normal one, and reuses the harness crates that are already compiled.
 fn build(request: &Request, root: &Root) -> Result<TestBinary> {
     let labs = Labs::read(root)?.narrowed_to(std::slice::from_ref(&request.test));
-    sources::refresh(root, &labs);
+    sources::refresh(root, &labs)?;
     let build = Build { root: root.to_owned() };
     let profile = if request.is_release { "release" } else { "dev" };
     for lab in labs.binaries() {

@@ -42,7 +42,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let labs = Labs::of_course(&build.root)?;
     let course = scoring::course(&build.root, &labs)?;
     let edits = Edits::read(&build.root, &labs)?;
-    let tested = sources::refresh(&build.root, &labs);
+    let tested = sources::refresh(&build.root, &labs)?;
     let mut builds = Vec::new();
     let mut warnings = Vec::new();
     let mut caveats = BTreeSet::from_iter(supplied_reminder(&build.root, labs.all()));

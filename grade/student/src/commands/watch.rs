@@ -69,7 +69,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
             terminal.clear_screen()?;
         }
         let (tested, stop) = (read(), AtomicBool::new(false));
-        sources::refresh(&root, &labs);
+        sources::refresh(&root, &labs)?;
         // The scope lasts until the next edit or signal, even if the round ends earlier.
         thread::scope(|scope| {
             scope.spawn(|| {

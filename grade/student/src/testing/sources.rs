@@ -4,6 +4,7 @@ use std::fs;
 
 use anyhow::{Context as _, Result};
 use labrecord::Root;
+use labscan::clock::expire_future_builds;
 use labscan::sources::Sources;
 use labworkspace::labs::{Lab, Labs};
 
@@ -11,10 +12,11 @@ use super::cargo::{self, Build};
 use super::suite::TestBinary;
 
 /// Makes the next build notice every change since the last command. Returns the sources that it will then use.
-pub(crate) fn refresh(root: &Root, labs: &Labs) -> Sources {
-    let sources = Sources::read(root, labs.all());
-    sources.touch_changed(&cargo::target(root));
-    sources
+pub(crate) fn refresh(root: &Root, labs: &Labs) -> Result<Sources> {
+    let (sources, target) = (Sources::read(root, labs.all()), cargo::target(root));
+    expire_future_builds(root, &target)?;
+    sources.touch_changed(&target);
+    Ok(sources)
 }
 
 /// Builds a lab's tests for a score.

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use labrecord::Root;
+use labscan::clock::expire_future_builds;
 use labworkspace::files::{Files, workspace};
 use labworkspace::labs::packages::Packages;
 use labworkspace::labs::{Lab, Labs, crates_of};
@@ -24,6 +25,7 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Root) -> Result<Te
     fs::create_dir_all(&target)?;
     let lock = File::create(target.join("variant.lock"))?;
     let _ = lock.lock(); // some file systems have no locks
+    expire_future_builds(root, &target)?;
     workspace::write(files, copy.root.path())?;
 
     let packages = Packages::of(files)?.0;
@@ -32,9 +34,9 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Root) -> Result<Te
         |path: &str| packages.keys().rfind(|folder| Path::new(path).starts_with(folder));
     // The packages in `apart` must not reuse the original workspace's build. The student's crates are always among
     // them, because a crate's debug information contains the paths of its source files. So are the tests, which
-    // depend on those crates and have to be rebuilt anyway.
+    // depend on those crates and have to be rebuilt anyway, and `labrt/std`, which cargo rebuilds for each copy.
     let mut apart = BTreeSet::from_iter(crates_of(labs.all()));
-    apart.insert(&lab.tests);
+    apart.extend([&lab.tests, "labrt/std"]);
     for (path, contents) in files {
         if fs::read(root.join(path)).ok().as_ref() != Some(contents) {
             apart.extend(package_of(path).map(String::as_str));

@@ -158,14 +158,3 @@ fn cargo_test(package: &Path) -> io::Result<Command> {
     }
     Ok(cargo)
 }
-
-/// Records that `root` uses the build folder `target`. Returns `true` if another copy of the workspace used it before.
-///
-/// Checksums do not show what that copy has built, since its last build may have failed before any test ran.
-pub(super) fn takes_over(target: &Path, root: &Path) -> bool {
-    // A handout has another version than the staff's workspace, and so shares no builds with it.
-    let note = target.join(concat!("last-workspace-", env!("CARGO_PKG_VERSION")));
-    let name = root.as_os_str().as_encoded_bytes();
-    let was_built_here = Path::new(env!("CARGO_MANIFEST_DIR")).starts_with(root);
-    !fs::read(&note).map_or(was_built_here, |last| last == name) && fs::write(note, name).is_ok()
-}

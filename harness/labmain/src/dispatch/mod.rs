@@ -9,6 +9,7 @@ mod workspace;
 
 use std::env;
 
+use labscan::clock::expire_future_builds;
 use labscan::sources::Sources;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
@@ -64,13 +65,11 @@ pub(crate) fn run(
     let may_pass_on = own.is_empty() || workspace.own_program().is_some() && !is_nextest;
     let is_first = may_pass_on && cargo::has_started_this_program_for_the_user();
     if is_first {
+        let target = labrun::artefact_folder().with_file_name("");
+        is_outdated = expire_future_builds(&workspace.root, &target)?;
+        is_outdated |= Sources::read(&workspace.root, &workspace.labs).touch_changed(&target);
         let package_has = |filter: &str| cargo::package_has(filter, &workspace.here, arguments);
         others = workspace.route(arguments, &own, package_has)?;
-        let target = labrun::artefact_folder().with_file_name("");
-        let sources = Sources::read(&workspace.root, &workspace.labs);
-        is_outdated = sources.touch_changed(&target)
-            | (cargo::takes_over(&target, workspace.root.path())
-                && sources.touch_libraries().is_ok());
     } else if let Some(program) = workspace.own_program() {
         workspace.check_filters(&program, &own, arguments)?;
     }

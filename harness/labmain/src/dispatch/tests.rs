@@ -93,12 +93,3 @@ fn a_filter_that_matches_nothing_is_named() {
         assert!(at_the_top(line).contains(words), "{line}: {}", at_the_top(line));
     }
 }
-
-#[test]
-fn a_build_folder_is_taken_over_at_each_change_of_the_copy() {
-    let target = tempfile::tempdir().unwrap();
-    let (ours, theirs) = (Path::new(env!("CARGO_MANIFEST_DIR")), Path::new("/another/copy"));
-    let turns = [ours, theirs, theirs, ours, ours];
-    let taken = turns.map(|root| cargo::takes_over(target.path(), root));
-    assert_eq!(taken, [false, true, false, true, false]);
-}

@@ -104,3 +104,52 @@ fn a_backup_that_is_moved_back_is_what_gets_tested() {
         labs.ok(&format!("rm -r raft/src && mv good raft/src && touch {ELECTION}"));
     }
 }
+
+const QUICK_TEST: &str = "LAB_RUNS=1 LAB_REMEMBER=no cargo test 3A::initial_election";
+const PANICS: &str = "assert_eq!(args.term.0, 0);";
+
+#[test]
+#[ignore = "end to end"]
+fn an_edit_is_tested_after_the_clock_has_gone_back() {
+    let labs = my_labs();
+    labs.ok(&format!(
+        "cargo test --no-run && touch target/mark && sleep 0.1 && touch raft/src/*.rs"
+    ));
+    labs.ok(QUICK_TEST);
+    labs.ok("find . -type f -newer target/mark -exec touch -d '+2 hours' {} +");
+
+    let _bug = on_request_vote(&labs, PANICS);
+    labs.fails(QUICK_TEST).has("a server panicked");
+    labs.fails(QUICK_TEST).has("a server panicked").lacks("Compiling");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn another_copy_in_the_same_build_folder_is_never_tested() {
+    let labs = my_labs();
+    labs.ok("rm -rf ../copy && mkdir ../copy && tar -c --exclude=./target . | tar -xC ../copy");
+    let copy = labs.join("../copy");
+    let shared = format!("export CARGO_TARGET_DIR='{}/target'", labs.0.display());
+    let _bug = on_request_vote(&labs, PANICS);
+    labs.fails(QUICK_TEST).has("a server panicked");
+
+    // Neither command runs a test binary, which could take note of the copy.
+    for build in ["cargo test --no-run", "cargo build"] {
+        copy.ok(&format!("{shared} && touch {ELECTION} && {build}")).lacks("Compiling labtester");
+        labs.fails(QUICK_TEST).has("a server panicked");
+    }
+    copy.ok(&format!("{shared} && {QUICK_TEST}"));
+    labs.ok("LAB_REMEMBER=no make points").has("Lab 3 0 of 100");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn an_editors_swap_file_rebuilds_nothing() {
+    let labs = my_labs();
+    labs.ok("cargo test --no-run");
+    let files = ["labrt/src/.mutex.rs.swp", "labrt/src/mutex.rs~", "raft/src/lib.rs~"];
+    let swap_files = files.map(|file| labs.edit(file, "unsaved"));
+    labs.ok("cargo test --no-run").lacks("Compiling");
+    drop(swap_files);
+    labs.ok("cargo test --no-run").lacks("Compiling");
+}
