@@ -4,21 +4,16 @@
 //! forgotten them. Only the operator knows whether a copy is the latest, and says so by deleting the file `accepted`.
 //! A backup may just omit it, so that counts only after a refusal, which leaves the empty file `refused`.
 //!
-//! `accepted` is a *mark*. It names its own birth time, and a new file replaces it whenever the server has saved. A copy is
+//! `accepted` is a [`mark`]. It names its own birth time, and a new file replaces it whenever the server has saved. A copy is
 //! born later, and an older mark that is written over it names another time. `chown`, `chmod` and `mv` change neither.
 //!
-//! | line | written by |
-//! | --- | --- |
-//! | `3 TIME founder` | `raftd init` |
-//! | `3 TIME ID ROLE SAVES S0 in "name"` | a server. `ROLE` is `founder` if it must have met all other founders |
-//! | `3 copy` | a server that refuses a folder without this file |
-//! | `1 TIME ID`, `1 TIME founder` | release 2027.6 |
-//!
-//! In version 1, and where files have no birth time, `TIME` is the change time (`ctime`) of `lock`. No copying tool can
+//! In version 1, and where files have no birth time, a mark names the change time (`ctime`) of `lock`. No copying tool can
 //! set that, and each start renews it. A tool that skips `lock` is revealed by the times of `positions`.
 
+mod mark;
+
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
@@ -26,6 +21,7 @@ use std::time::UNIX_EPOCH;
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
 
+use self::mark::{Claim, Mark};
 use crate::disk::{self, LOCK};
 use crate::positions::Positions;
 use crate::{Config, recovery};
@@ -36,13 +32,9 @@ const REFUSED: &str = "refused";
 /// A second mark, in the folder of `raftlab::fs`, which can be restored alone. Its version 2 named only the server.
 const VOLUME: &str = "files/raftlab-volume";
 
-/// Stands for any time while the server changes its own files, so that a crash does not make them look copied.
-const RENEWING: &str = "renewing";
-const FOUNDER: &str = "founder";
-
 pub(crate) struct Acceptance {
     folder: PathBuf,
-    id: String,
+    id: u64,
     server: String,
     /// Whether this server takes no part until it has met all other founders of its cluster.
     pub(crate) is_founder: bool,
@@ -52,23 +44,23 @@ pub(crate) struct Acceptance {
 impl Acceptance {
     pub(crate) fn new(config: &Config, id: u64, positions: &Positions) -> Acceptance {
         let (Config { me, cluster, .. }, folder) = (config, config.data.clone());
-        let was_founder = read(&folder.join(FILE)).split(' ').nth(3) == Some(FOUNDER);
+        let was_founder = Mark::read(&folder.join(FILE)).claim().is_some_and(|it| it.is_founder);
         // After a recovery, new folders cannot be elected anyway.
         let is_founder =
             (positions.is_new() || was_founder) && recovery::split(cluster).1.is_none();
-        let (id, server) = (id.to_string(), format!("S{me} in {cluster:?}"));
+        let server = format!("S{me} in {cluster:?}");
         Acceptance { folder, id, server, is_founder, writing: Mutex::default() }
     }
 
     /// Fails if the folder is a copy that the operator has not accepted.
     pub(crate) fn check(&self, positions: &Positions) -> Result<()> {
-        let line = read(&self.folder.join(FILE));
-        let has_all_marks = line.starts_with("3 ") && !line.starts_with(&format!("3 {RENEWING} "));
+        // Version 1 had no second mark, and a crash during a start may leave it half made.
+        let has_all_marks = matches!(Mark::read(&self.folder.join(FILE)), Mark::Used { .. });
         let marks = self.marks().filter(|mark| has_all_marks || mark.ends_with(FILE));
         let copy = marks.filter(|mark| !self.is_original(mark, positions)).last();
         let Some(copy) = copy else { return Ok(()) };
         if !self.folder.join(FILE).exists() {
-            disk::replace(&self.folder, FILE, b"3 copy\n")?; // for the operator to delete
+            disk::replace(&self.folder, FILE, mark::COPY.as_bytes())?; // for the operator to delete
         }
         disk::replace(&self.folder, REFUSED, b"")?;
         bail!(
@@ -81,18 +73,23 @@ impl Acceptance {
     }
 
     fn is_original(&self, mark: &Path, positions: &Positions) -> bool {
-        match read(mark).split_whitespace().collect::<Vec<_>>()[..] {
-            [] if mark.exists() => true, // the power failed before its sync
-            [] => self.folder.join(REFUSED).exists() || positions.may_predate_marks(),
-            [_, RENEWING, id, ..] => id == self.id,
-            ["1" | "3", time, id, ref rest @ ..] => {
-                let is_in_place = birth(mark).as_deref() == Some(time)
-                    || (lock_time(&self.folder) == time && !positions.is_backdated());
-                let saves = rest.get(1).map_or(Ok(0), |saves| saves.parse());
-                let has_state = saves.is_ok_and(|saves| positions.has_state_of(saves));
-                is_in_place && has_state && (id == self.id || positions.is_new())
-            }
-            _ => false,
+        let is_in_place = |time: &str| {
+            birth(mark).as_deref() == Some(time)
+                || (lock_time(&self.folder) == time && !positions.is_backdated())
+        };
+        let is_intact = |time: &str, id: Option<u64>, saves: u64| {
+            is_in_place(time)
+                && positions.has_state_of(saves)
+                && (id == Some(self.id) || positions.is_new())
+        };
+        match Mark::read(mark) {
+            Mark::Missing => self.folder.join(REFUSED).exists() || positions.may_predate_marks(),
+            Mark::Empty => true,
+            Mark::New { time } => is_intact(&time, None, 0),
+            Mark::Renewing(claim) => claim.id == self.id,
+            Mark::Used { time, claim } => is_intact(&time, Some(claim.id), claim.saves),
+            Mark::Version1 { time, id } => is_intact(&time, Some(id), 0),
+            Mark::Invalid => false,
         }
     }
 
@@ -102,13 +99,13 @@ impl Acceptance {
     }
 
     fn claim(&self, positions: &Positions) -> String {
-        let role = if self.is_founder { FOUNDER } else { "member" };
-        format!("{} {role} {} {}", self.id, positions.saves(), self.server)
+        let claim = Claim { id: self.id, is_founder: self.is_founder, saves: positions.saves() };
+        format!("{claim} {}", self.server)
     }
 
     /// Makes the folder private, and records that it is accepted where it is now.
     pub(crate) fn accept(&self, positions: &Positions) -> io::Result<()> {
-        let line = format!("3 {RENEWING} {}\n", self.claim(positions));
+        let line = mark::line(mark::RENEWING, &self.claim(positions));
         disk::replace(&self.folder, FILE, line.as_bytes())?;
         let _ = fs::remove_file(self.folder.join(REFUSED));
         disk::make_private(&self.folder);
@@ -128,24 +125,18 @@ impl Acceptance {
 
 /// Returns `true` if the folder holds no data, and has not just been created by `raftd init`.
 pub(crate) fn is_blank(folder: &Path) -> bool {
-    disk::is_unused(folder) && !read(&folder.join(FILE)).trim_end().ends_with(FOUNDER)
+    disk::is_unused(folder) && !matches!(Mark::read(&folder.join(FILE)), Mark::New { .. })
 }
 
 /// Records that a server may make its first start with this folder.
 pub(crate) fn record_new(folder: &Path) -> io::Result<()> {
-    write(folder, &folder.join(FILE), FOUNDER, true)
-}
-
-/// Returns a mark's line, which is empty if the file is missing, and invalid if it is unreadable.
-fn read(mark: &Path) -> String {
-    let is_missing = |error: io::Error| error.kind() == ErrorKind::NotFound;
-    fs::read_to_string(mark).unwrap_or_else(|error| if is_missing(error) { "" } else { "?" }.into())
+    write(folder, &folder.join(FILE), mark::FOUNDER, true)
 }
 
 fn write(folder: &Path, mark: &Path, claim: &str, is_durable: bool) -> io::Result<()> {
     let (mut file, draft) = disk::create_draft(mark)?;
     let time = birth(&draft).unwrap_or_else(|| lock_time(folder));
-    file.write_all(format!("3 {time} {claim}\n").as_bytes())?;
+    file.write_all(mark::line(&time, claim).as_bytes())?;
     // Sync afterwards, since a backup tool fails if it lists a draft that is gone before it can copy it.
     fs::rename(draft, mark)?;
     if is_durable {
@@ -167,3 +158,6 @@ fn lock_time(folder: &Path) -> String {
     let lock = fs::metadata(folder.join(LOCK));
     lock.map_or_default(|lock| format!("{}.{:09}", lock.ctime(), lock.ctime_nsec()))
 }
+
+#[cfg(test)]
+mod tests;
