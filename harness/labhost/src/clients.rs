@@ -3,7 +3,7 @@
 use std::io::{self, BufRead as _, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
 
@@ -23,6 +23,9 @@ const NO_TRANSACTIONS: &str =
 const NO_WATCH: &str = "there is no WATCH here, so the next transaction will be discarded";
 const NO_MEMBERS: &str =
     "this server runs without the membership changes of Lab 6: see `raftd serve --help`";
+
+/// How long a command waits for missing founders, so that a script can start a cluster and use it right away.
+const FOUNDING: Duration = Duration::from_secs(5);
 
 pub(crate) struct Clients {
     pub(crate) executor: Arc<Executor>,
@@ -75,6 +78,33 @@ impl Clients {
         let _ = connection.get_mut().socket().linger();
         result
     }
+
+    /// Replaces the commands that need the cluster by refusals, if this server still waits for a founder.
+    fn refuse_unless_founded(&self, commands: &mut [Command]) {
+        let needs_cluster =
+            |command: &Command| matches!(command, Command::Op(_) | Command::Member(_));
+        if !commands.iter().any(needs_cluster) {
+            return;
+        }
+        let (peers, began) = (&self.metrics.peers, Instant::now());
+        while let Some(&peer) = peers.awaited().first() {
+            if began.elapsed() > FOUNDING {
+                let reason = format!(
+                    "S{} waits for {}, because a new cluster needs all its servers once. Start S{peer}, or see this \
+                     server's log if it is running. To found the cluster without it, stop all servers, correct `servers` \
+                     and `me` in their files, move their data folders aside, and run `raftd init` for each. Do that only \
+                     if the cluster has never stored data",
+                    peers.member.me,
+                    peers.describe(peer),
+                );
+                for command in commands.iter_mut().filter(|command| needs_cluster(command)) {
+                    *command = Command::Refused(Reply::error(&reason));
+                }
+                return;
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
 }
 
 impl From<Left> for io::Error {
@@ -115,7 +145,8 @@ struct Session<'a> {
 impl Session<'_> {
     fn converse(&mut self) -> io::Result<()> {
         loop {
-            let commands = self.read_commands()?;
+            let mut commands = self.read_commands()?;
+            self.clients.refuse_unless_founded(&mut commands);
             let quits = commands.iter().any(|command| matches!(command, Command::Quit));
             let open = self.clients.open.read();
             let backlog = Arc::clone(&self.backlog);

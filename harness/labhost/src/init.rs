@@ -17,7 +17,8 @@ pub fn init(config: Config) -> Result<()> {
     let folder = config.data.clone();
     ensure!(
         acceptance::is_blank(&folder),
-        "{} is already initialized, or cannot be read: start its server with `raftd serve`",
+        "{} is already initialized, or cannot be read: start its server with `raftd serve`. To found another cluster \
+         instead, move this folder aside first",
         folder.display()
     );
     // Asking the peers takes a data folder. Use another, so that an interruption does not leave this one half made.

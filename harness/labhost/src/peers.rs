@@ -134,6 +134,12 @@ impl Peers {
         founders.filter(|&server| server != self.member.me && !self.has_met(server)).collect()
     }
 
+    /// Returns a server's name and address, for a message.
+    pub(crate) fn describe(&self, server: usize) -> String {
+        let place = self.address(server).map_or_default(|address| format!(" at {address}"));
+        format!("S{server}{place}")
+    }
+
     pub(crate) fn address(&self, server: usize) -> Option<Address> {
         Some(self.others.get(server)?.lock().peer.as_ref()?.address().clone())
     }

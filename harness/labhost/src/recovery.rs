@@ -68,11 +68,15 @@ pub fn supersedes(name: &str, earlier: &str) -> bool {
     split(name).0 == split(earlier).0 && split(name).1 > split(earlier).1
 }
 
-/// Returns advice for a state file whose owner is not the `expected` one, if a recovery may be the cause.
+/// Returns advice for a state file whose owner is not the `expected` one.
 pub(crate) fn advice(found: &str, expected: &str) -> &'static str {
-    let advice = ". If `raftd recover` has chosen this folder, set `cluster` to the name that it belongs to, and repeat that \
-                  command if it was interrupted. If it has chosen another, move this folder aside and run `raftd init`";
-    if found.contains(MARK) || expected.contains(MARK) { advice } else { "" }
+    if found.contains(MARK) || expected.contains(MARK) {
+        ". If `raftd recover` has chosen this folder, set `cluster` to the name that it belongs to, and repeat that \
+         command if it was interrupted. If it has chosen another, move this folder aside and run `raftd init`"
+    } else {
+        ". Correct the configuration file. To found another cluster instead, without this data, move every server's folder \
+         aside and initialize it again"
+    }
 }
 
 /// Describes the log in a stopped server's folder, and leaves the folder unchanged.

@@ -101,7 +101,7 @@ fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Res
     let (server, service, members) = start_server(system, lab6, &host, limit);
     let last = server.view().map(|view| format!(", with a log that ends at {}", view.last()));
     tracing::info!(target: TOPIC, "starts in {}{}", server.get_state().0, last.unwrap_or_default());
-    // A founder's Raft neither calls nor answers while it waits, so clients find a server without a majority.
+    // A founder's Raft neither calls nor answers while it waits.
     let founder = Arc::clone(&host);
     let take_part = move || {
         founder.await_founders();

@@ -277,7 +277,7 @@ fn a_folder_has_one_owner_and_one_user_and_stays_small() {
     assert!(folder.join("state").metadata().unwrap().len() < 2000);
     assert_eq!(error("S0"), "another process is using it");
     drop(disk);
-    assert_eq!(error("S1"), "it belongs to S0, not to S1");
+    assert!(error("S1").starts_with("it belongs to S0, not to S1. Correct"));
     lose_power(&folder).unwrap();
     let disk = open(&folder, "S0").unwrap();
     assert_eq!((disk.read_raft_state(), disk.read_snapshot()), (vec![50; 100], "snapshot".into()));

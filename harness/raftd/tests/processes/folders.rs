@@ -6,8 +6,9 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, Instant};
 
-use labhost::frame;
+use labhost::{frame, resp};
 use labreal::Cluster;
 
 use crate::copies::accept_all;
@@ -283,6 +284,52 @@ fn founders_wait_for_each_other_but_answer_ping() {
         cluster.revive(server).unwrap();
     }
     call(&cluster, 1, &["SET", "k", "v"]);
+}
+
+#[test]
+fn a_founder_that_waits_refuses_commands_and_names_a_way_out_that_works() {
+    let cluster = extended("unfounded", 2, 0);
+    cluster.kill_all();
+    shell(&cluster, "rm -rf S0 S1 aside");
+    let file = cluster.path(0, ".toml");
+    let run = |command| raftd(&[command, file.to_str().unwrap()]);
+    assert_eq!(run("init"), "");
+    cluster.revive(0).unwrap();
+    let address = eventually(|| cluster.address(0)).to_string();
+    for command in [&["put", "k", "refused"][..], &["member", "remove", "1"]] {
+        let words = raftd(&[command, &["--server", &address]].concat());
+        assert!(words.contains("S0 waits for S1 at 127.0.0.1:"), "{words}");
+        assert!(words.contains("folders aside") && !words.contains("recover"), "{words}");
+    }
+
+    cluster.kill(0);
+    let settings = fs::read_to_string(&file).unwrap();
+    let servers = settings.lines().find(|line| line.starts_with("servers")).unwrap();
+    fs::write(&file, settings.replace(servers, "servers = ['127.0.0.1:0']")).unwrap();
+    for words in [refusal(&cluster), run("init")] {
+        assert!(words.contains("To found another cluster") && words.contains("aside"), "{words}");
+    }
+    shell(&cluster, "mv S0 aside");
+    assert_eq!(run("init"), "");
+    cluster.revive(0).unwrap();
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "");
+}
+
+#[test]
+fn a_command_waits_briefly_for_the_last_founder() {
+    let cluster = cluster("nearly-founded", 2);
+    cluster.kill_all();
+    shell(&cluster, "rm -r S0 S1");
+    for server in cluster.servers() {
+        assert_eq!(raftd(&["init", cluster.path(server, ".toml").to_str().unwrap()]), "");
+    }
+    cluster.revive(0).unwrap();
+    let mut connection = eventually(|| cluster.connect(0).ok());
+    let began = Instant::now();
+    connection.get_mut().send(b"SET k v\r\n").unwrap();
+    cluster.revive(1).unwrap();
+    let reply = resp::read_reply(&mut connection).unwrap();
+    assert!(reply.is_ok() || began.elapsed() > Duration::from_secs(5), "{reply:?}");
 }
 
 /// A script runs `raftd init` before each start, and two volumes are not mounted yet.
