@@ -11,6 +11,8 @@ pub struct Objection {
     pub finding: Finding,
     /// Advice for the student on what to write instead.
     pub advice: &'static str,
+    /// The file does not even consist of Rust tokens, so the compiler will refuse it too.
+    pub is_syntax_error: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,6 +111,7 @@ impl Objection {
             certainty,
             finding: Finding { file: file.to_owned(), line, kind, what },
             advice,
+            is_syntax_error: false,
         }
     }
 

@@ -32,20 +32,18 @@ const STACK_BYTES: usize = MAX_DEPTH * (64 << 10);
 
 const TOO_DEEP: &str = "code that is nested too deeply";
 
-/// The two refusals that the compiler shares. Every other one is a limit of the scan.
-pub const NOT_UTF8: &str = "text that is not UTF-8";
-pub const NO_TOKENS: &str = "an unmatched delimiter or invalid token";
-
 /// The reason why the scan refuses to parse a file, and the line at which the problem occurs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Refusal {
     pub(crate) line: usize,
     reason: &'static str,
+    /// The compiler refuses the file too. Every other refusal is a limit of the scan.
+    pub(crate) is_syntax_error: bool,
 }
 
 impl Refusal {
     fn at(span: Span, reason: &'static str) -> Refusal {
-        Refusal { line: span.start().line.max(1), reason }
+        Refusal { line: span.start().line.max(1), reason, is_syntax_error: false }
     }
 }
 
@@ -77,12 +75,18 @@ pub fn with_parser_stack<T: Send>(parse: impl Fn() -> T + Sync) -> T {
 /// Returns an error if the file does not consist of Rust tokens, or is too large or too deeply nested.
 pub fn tokenize(source: &[u8]) -> Result<TokenStream, Refusal> {
     if source.len() > MAX_BYTES {
-        return Err(Refusal { line: 1, reason: "a file that is too large" });
+        return Err(Refusal {
+            line: 1,
+            reason: "a file that is too large",
+            is_syntax_error: false,
+        });
     }
-    let text = str::from_utf8(source).map_err(|_| Refusal { line: 1, reason: NOT_UTF8 })?;
-    let tokens = without_shebang(text)
-        .parse::<TokenStream>()
-        .map_err(|error| Refusal::at(error.span(), NO_TOKENS))?;
+    let invalid =
+        |line: usize, reason| Refusal { line: line.max(1), reason, is_syntax_error: true };
+    let text = str::from_utf8(source).map_err(|_| invalid(1, "text that is not UTF-8"))?;
+    let tokens = without_shebang(text).parse::<TokenStream>().map_err(|error| {
+        invalid(error.span().start().line, "an unmatched delimiter or invalid token")
+    })?;
     check_limits(tokens.clone(), 0, &mut 0)?;
     Ok(tokens)
 }

@@ -266,6 +266,8 @@ impl Checks<'_> {
         let mut objection =
             Objection::new(self.site.source.file, self.site.fact.line, kind, what, certainty);
         objection.advice = advice.unwrap_or(objection.advice);
+        objection.is_syntax_error =
+            matches!(self.site.fact.code, Code::Refused(it) if it.is_syntax_error);
         self.objections.push(objection);
     }
 }
