@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use anyhow::{Context as _, Result, anyhow, bail};
+use labbase::LABS;
 use labscan::work::{NOT_A_SOURCE, Sources, UNUSED, Work};
 
 use super::originals::{Checksums, Comparison};
@@ -38,6 +39,8 @@ pub(super) struct Found {
     /// The checksums of the files in the pristine handout archive that came with the upload. Empty if there is none.
     pub(super) pristine: Checksums,
     pub(super) has_rust: bool,
+    /// The path of the outermost copy of the whole repository. It is empty or ends in `/`.
+    pub(super) repository: Option<String>,
 }
 
 /// One version of the student's work within an upload: either a workspace or a nested archive.
@@ -47,7 +50,49 @@ struct Version {
 }
 
 impl Found {
+    /// Notes if a file or folder belongs to `staff/handout`, which only the repository has.
+    pub(super) fn note_repository(&mut self, path: &str) {
+        let path = format!("/{path}/");
+        if let Some(length) = path.find("/staff/handout/")
+            && self.repository.as_ref().is_none_or(|known| length < known.len())
+        {
+            self.repository = Some(path[1..=length].to_owned());
+        }
+    }
+
+    /// Moves the repository's optional labs out of `labs`, as `labrecord::Root` does for a workspace on disk.
+    fn lift_labs(&mut self) {
+        fn lift<T>(map: &mut BTreeMap<String, T>, place: impl Fn(String) -> String) {
+            *map = mem::take(map).into_iter().map(|(path, value)| (place(path), value)).collect();
+        }
+        let Some(top) = self.repository.take() else { return };
+        let labs = format!("{top}{LABS}/");
+        let manifests =
+            self.others.keys().filter_map(|it| it.strip_prefix(&labs)?.strip_suffix("/Cargo.toml"));
+        let crates: BTreeSet<String> = manifests.map(str::to_owned).collect();
+        let is_lab =
+            |name: &str| name.split_once('/').is_some_and(|(first, _)| crates.contains(first));
+        let place = |path: String| match path.strip_prefix(&labs).filter(|name| is_lab(name)) {
+            Some(name) => format!("{top}{name}"),
+            None => path,
+        };
+        lift(&mut self.others, place);
+        lift(&mut self.checksums, place);
+        self.routine = mem::take(&mut self.routine).into_iter().map(place).collect();
+
+        let Some(mut inner) = self.workspaces.remove(&labs) else { return };
+        let outer = self.workspaces.entry(top.clone()).or_default();
+        // A file that is in both places remains another version.
+        let is_free = |name: &String, _: &mut _| is_lab(name) && !outer.contains_key(name);
+        let lifted: Vec<_> = inner.extract_if(.., is_free).collect();
+        outer.extend(lifted);
+        let replaced = self.replaced.remove(&labs).unwrap_or_default();
+        self.replaced.entry(top).or_default().extend(replaced);
+        self.workspaces.insert(labs, inner);
+    }
+
     pub(super) fn choose(mut self, wanted: &Wanted) -> Result<Submission> {
+        self.lift_labs();
         let (mut first, mut rest) = (Vec::<Version>::new(), Vec::new());
         for (path, sources) in mem::take(&mut self.workspaces) {
             let has_lib = |lab: &&str| sources.contains_key(&format!("{lab}/src/lib.rs"));

@@ -6,7 +6,6 @@ use std::io::{Cursor, Read, Seek};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use labrecord::Root;
 use labscan::work::{NOT_A_SOURCE, Source, is_gradable};
 use walkdir::WalkDir;
 
@@ -69,17 +68,15 @@ pub(super) fn anywhere(path: &Path, wanted: &Wanted) -> Result<Submission> {
 impl Search<'_> {
     /// Searches a folder. Links are not followed, because they could point to the grader's files or another student's.
     fn folder(&mut self, root: &Path) -> Result<()> {
-        // The repository itself is graded to check the reference solutions.
-        let workspace = Root::new(root);
         let mut entries =
             WalkDir::new(root).max_open(10).min_depth(1).sort_by_file_name().into_iter();
         while let Some(entry) = entries.next() {
             let entry = entry?;
-            let path =
-                workspace.name_of(&names::of_path(entry.path().strip_prefix(root)?)).to_owned();
+            let path = names::of_path(entry.path().strip_prefix(root)?);
             let kind = entry.file_type();
             self.spent.budget.count_files(1)?;
             if kind.is_dir() {
+                self.take(&path, Member::Folder, false)?;
                 if let Some(folder) = clutter(&format!("{path}/"), self.wanted) {
                     self.ignore_routine(folder);
                     entries.skip_current_dir();
@@ -121,6 +118,10 @@ impl Search<'_> {
     ///
     /// If the file is an archive, returns the bytes already read from its start, so that the caller can search it.
     fn take(&mut self, path: &str, member: Member, replaces: bool) -> Result<Option<Vec<u8>>> {
+        self.found.note_repository(path);
+        if matches!(member, Member::Folder) {
+            return Ok(None);
+        }
         if let Some(folder) = clutter(path, self.wanted) {
             self.ignore_routine(folder);
             return Ok(None);
@@ -141,6 +142,7 @@ impl Search<'_> {
                 self.add_archive(path, Err(anyhow!("it is {why}")));
             }
             Member::Other(why) => self.ignore(path, why),
+            Member::Folder => {}
             Member::File(contents) => {
                 let head = stream::head(contents).with_context(|| shortened(path).to_owned())?;
                 // Every handout includes an archive of the skeleton, which is not the student's work.
@@ -183,6 +185,7 @@ impl Search<'_> {
         // The path is kept in memory along with the contents, so it counts towards the limit too.
         self.spend(path.len())?;
         Ok(match member {
+            Member::Folder => Source::Unavailable(NOT_REGULAR.to_owned()),
             Member::Other(why) => Source::Unavailable(why.to_owned()),
             Member::File(contents) => Source::new(self.keep(contents, MAX_BYTES)?),
         })

@@ -45,6 +45,7 @@ impl From<OverLimit> for io::Error {
 /// A file in an archive or folder.
 pub(crate) enum Member<'a> {
     File(&'a mut dyn Read),
+    Folder,
     /// A member whose contents are unavailable, such as a link. The string gives the reason.
     Other(&'static str),
 }

@@ -89,7 +89,9 @@ fn walk_one(
         if kind.is_file() || kind.is_contiguous() {
             visit_and_verify(place, &mut entry, visit)?;
         } else {
-            if !kind.is_dir() && !kind.is_pax_global_extensions() && !is_repeated {
+            if kind.is_dir() {
+                visit(place, Member::Folder)?;
+            } else if !kind.is_pax_global_extensions() && !is_repeated {
                 visit(place, Member::Other(NOT_REGULAR))?;
             }
             io::copy(&mut entry, &mut io::sink()).context(DAMAGED)?;

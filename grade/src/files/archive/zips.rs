@@ -70,7 +70,7 @@ fn visit_entry(
     let path = entry.name_raw().to_vec();
     let place = Place { path: &path, replaces: false };
     if entry.is_dir() && entry.size() == 0 {
-        return Ok(());
+        return visit(place, Member::Folder);
     }
     if entry.is_symlink() {
         return visit(place, Member::Other(NOT_REGULAR));
