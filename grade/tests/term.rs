@@ -166,7 +166,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     assert_eq!(seed("graded/elections"), seed("graded/again"));
     assert!(course.grade(term, "graded", 2).contains("are both grading runs for elections"));
 
-    course.grade(&format!("{term} elections=graded/again"), "graded", 0);
+    course.grade(&format!("{term} elections=graded/again --zero-missing"), "graded", 0);
     assert_eq!(
         course.table("id elections_score log_score service_score total slip_days_left"),
         ["foduya 5 18 0 56 0", "mteller 5 20 45 96 0", "zvarga 0 0 50 40 0"]

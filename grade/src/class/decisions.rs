@@ -119,7 +119,12 @@ impl Decisions {
     /// Finds the file that each row is about. A table that holds only suggestions starts again, as they may be outdated.
     ///
     /// A decision that fits no single file may be meant for one with a similar name, so all of those wait.
-    pub(super) fn bind(mut self, files: &[Entry]) -> Result<Decisions> {
+    /// `is_earlier` recognizes the files of earlier runs, which need not be passed again.
+    pub(super) fn bind(
+        mut self,
+        files: &[Entry],
+        is_earlier: impl Fn(&str) -> bool,
+    ) -> Result<Decisions> {
         if self.is_generated {
             return Decisions::read(None, None);
         }
@@ -132,7 +137,11 @@ impl Decisions {
             if let [only] = similar.iter().filter(is_same).collect::<Vec<_>>()[..] {
                 about.clone_from(only);
             } else if !similar.contains(file) && !decision.is_empty() {
-                eprintln!("warning: {MATCHES} has a decision for `{file}`, which is no submission");
+                if !similar.is_empty() || !is_earlier(file) {
+                    eprintln!(
+                        "warning: {MATCHES} has a decision for `{file}`, which is no submission"
+                    );
+                }
                 self.doubted.extend(similar);
             }
         }
@@ -141,6 +150,12 @@ impl Decisions {
 
     pub(crate) fn rows(&self) -> BTreeSet<[String; 3]> {
         self.lines.iter().map(|line| line.cells.clone()).collect()
+    }
+
+    /// Returns `true` if the last decision about a file is `nobody`, the only one that needs no roster.
+    pub(super) fn disowns(&self, file: &Entry) -> bool {
+        let own = self.lines.iter().filter(|line| gist(&line.about) == gist(&file.author));
+        own.filter_map(|line| answer(&line.cells)).next_back().is_some_and(|it| is_nobody(&it))
     }
 
     /// Returns the decision about a file, if there is one. An empty cell counts as `default`.

@@ -31,6 +31,8 @@ pub(crate) struct Entry {
     pub(super) skipped: Vec<Fact>,
     /// The file is nobody's, or an attachment. It is dropped after reading the table of times, which may list it.
     pub(super) is_left_out: bool,
+    /// The file was not passed, and keeps an earlier run's results. `path` is then no submission.
+    pub(crate) is_kept: bool,
     /// The number of earlier submissions by this student.
     pub(crate) earlier: usize,
 }

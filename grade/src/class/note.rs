@@ -32,6 +32,8 @@ pub(crate) enum Note {
     /// A file that waits in `matches.csv` points at the student.
     UnmatchedFile,
     Unused(Kind),
+    /// This command was not given the student's files, so an earlier run's results stand.
+    NotGradedAgain,
 
     // About a submission. `students.csv` does not have these.
     Unreadable,
@@ -41,6 +43,31 @@ pub(crate) enum Note {
     PassedOver,
     IgnoredCode,
     Ignored,
+}
+
+/// An option that settles a note about one student.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Remedy {
+    /// What the option does, in words that follow "to".
+    pub(crate) effect: String,
+    /// The option and its argument, quoted for a shell.
+    pub(crate) option: String,
+}
+
+impl Remedy {
+    pub(crate) fn new(effect: &str, option: &str) -> Remedy {
+        Remedy { effect: effect.to_owned(), option: option.to_owned() }
+    }
+
+    /// Says how to apply the remedy by adding it to `command`.
+    pub(crate) fn after(&self, command: &str) -> String {
+        format!("to {}: {command} {}", self.effect, self.option)
+    }
+
+    /// Says how to apply the remedy where the command of the grading run is unknown.
+    pub(crate) fn for_run(&self) -> String {
+        format!("to {}, rerun `grade run` with {}", self.effect, self.option)
+    }
 }
 
 impl Note {
@@ -69,6 +96,7 @@ impl Note {
             Note::Inferred => "match inferred from the file name",
             Note::UnmatchedFile => "needs staff, an unmatched file may be theirs",
             Note::Unused(kind) => kind.title(),
+            Note::NotGradedAgain => "not graded again",
             Note::Unreadable => "needs staff, cannot be read",
             Note::GraderFailed => "needs staff, the grader failed",
             Note::Unfinished => "unfinished",

@@ -59,6 +59,10 @@ pub(crate) struct Tables {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) earlier: Option<PathBuf>,
+    /// The output folder of the run that this one regrades.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) regraded: Option<PathBuf>,
 }
 
 fn encoding(label: &str) -> Result<&'static Encoding> {

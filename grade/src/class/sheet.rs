@@ -9,7 +9,8 @@ use anyhow::{Result, bail};
 use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde::{Deserialize, Serialize};
 
-use super::conflict::{Choices, Conflict};
+use super::conflict::Choices;
+use super::exported::Record;
 use super::grade::rounded;
 use super::spreadsheet::{harmless, number, text};
 use super::table::{Row, Table};
@@ -33,6 +34,13 @@ pub(crate) const CAPPED: &str = "exported as the maximum, because Moodle ignores
 /// What the summaries call the number of students whose missing work is in the export.
 pub(crate) const ZEROS: &str = "zeros exported for missing work";
 
+/// What the summaries say about the students whose missing work is not in the export.
+pub(crate) const ZERO_MISSING: &str = "--zero-missing exports it once late work earns nothing; pass it only with the whole class's files";
+
+/// What the summaries say about an export whose scores have had their late penalties.
+pub(crate) const LATE_POLICY: &str =
+    "turn off the platform's own late policy before you import, or it deducts a second time";
+
 /// The header and the cell value of the last column in a Brightspace gradebook.
 pub(super) const END_OF_LINE: [&str; 2] = ["End-of-Line Indicator", "#"];
 
@@ -54,25 +62,22 @@ pub(crate) struct Sheet {
     /// The students' grades on the platform, where `Gradebook::unused` does not have them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) grades: BTreeMap<String, String>,
-    /// The students without a submission whose cell on the platform is known, each with their own deadline if they have
-    /// one. Only these may get a 0 in the export.
+    /// The students without a submission whom a table lists, each with their own deadline if they have one. Only these
+    /// may get a 0 in the export.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) absent: BTreeMap<String, Option<Time>>,
-    /// The scores that were exported earlier, each after the platform's id for the student.
-    #[serde(skip)]
-    pub(crate) exported: BTreeSet<[String; 2]>,
-    /// An export has had a newer roster than the grading run's, which may therefore lack some grades.
-    #[serde(skip)]
-    pub(crate) has_stale_roster: bool,
+    /// The students whom the tables with the score column lack, or `None` if no table has that column.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unlisted: Option<BTreeSet<String>>,
     /// Each student's grade on the platform, as an export would write it.
     #[serde(skip)]
     pub(crate) shown: BTreeMap<String, String>,
-    /// The conflicts that staff have settled earlier, even if the choice has since lapsed, by the platform's id for the student.
+    /// What this export has had before.
     #[serde(skip)]
-    pub(crate) settled: BTreeMap<String, Conflict>,
-    /// Those of `settled` that are in a grading run's record. A term does not copy them, since the run may change them.
+    pub(crate) record: Record,
+    /// What was exported by the grading run that a term, a regrade or a merge builds on.
     #[serde(skip)]
-    pub(crate) inherited: BTreeMap<String, Conflict>,
+    pub(crate) inherited: Record,
     /// What staff have chosen on the command line.
     #[serde(skip)]
     pub(crate) choices: Choices,
@@ -152,31 +157,8 @@ impl Sheet {
         export
     }
 
-    /// Compares a student's final score with their grade on the platform. `is_absent` says that they have no submission.
-    ///
-    /// By default, an export replaces an earlier one, except with the 0 for missing work: that work may be in another download.
-    pub(crate) fn conflict(
-        &self,
-        total: Total,
-        student: &str,
-        points: f64,
-        is_absent: bool,
-    ) -> Option<Conflict> {
-        let grade = self.shown.get(student).filter(|_| self.misfit(total).is_none())?.clone();
-        let score = number(Some(self.export(total, [(student, points)].into_iter()).scores[0].1));
-        let id = self.id(student);
-        let earlier = self.settled.get(&id).filter(|it| it.grade == grade && it.score == score);
-        let keeps = self.choices.keeps(student, &grade, earlier.and_then(|it| it.keeps));
-        // Once staff have chosen about a grade, it is no longer only this grader's.
-        let is_ours = !is_absent
-            && !self.settled.contains_key(&id)
-            && self.exported.contains(&[id, grade.clone()]);
-        if grade == score || is_ours && keeps.is_none() {
-            return None;
-        }
-        let kept = || Some(grade.parse::<f64>().ok()? / self.factor(total));
-        let points = keeps.and_then(|keeps| if keeps { kept() } else { Some(points) });
-        Some(Conflict { keeps: points.and(keeps), grade, score, points })
+    pub(super) fn is_unlisted(&self, student: &str) -> bool {
+        self.unlisted.as_ref().is_some_and(|all| all.contains(student))
     }
 
     /// Returns the id by which the platform identifies a student, as the export writes it.
@@ -191,15 +173,6 @@ impl Sheet {
             BLACKBOARD | BRIGHTSPACE => self.header.len().saturating_sub(2),
             _ => 0,
         }
-    }
-
-    /// Applies the command line's choices. Fails if they name someone whom this sheet does not have.
-    pub(crate) fn choose(&mut self, choices: Choices) -> Result<()> {
-        if let Some(name) = choices.names().find(|name| !self.rows.contains_key(*name)) {
-            bail!("{} has no student `{name}`; copy the name from the summary", self.file);
-        }
-        self.choices = choices;
-        Ok(())
     }
 
     pub(crate) fn text(&self, total: Total, export: &Export) -> Result<String> {

@@ -65,7 +65,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     for (shard, name) in graded {
         results.copy(&name, shard)?;
     }
-    results.close(Origin::Merge)
+    results.close(Origin::Merge, None)
 }
 
 /// Fails if merging would miss a note from staff. `graded` pairs each submission with the shard that grades it.

@@ -3,6 +3,7 @@
 pub mod diff;
 pub mod doctor;
 pub mod handout;
+mod line;
 pub mod luck;
 pub mod merge;
 pub mod package;

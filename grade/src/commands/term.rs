@@ -33,6 +33,7 @@ use anyhow::{Context as _, Result, ensure};
 use self::account::Account;
 use self::exceptions::Exceptions;
 use self::gradings::Graded;
+use super::line;
 use crate::class::conflict::Choices;
 use crate::class::note::Note;
 use crate::class::{sheet, spreadsheet};
@@ -65,7 +66,8 @@ pub struct Options {
     #[arg(long, short)]
     out: Option<PathBuf>,
     /// TOML file of per-student exceptions: extensions, excused assignments, score overrides and
-    /// alternative names.
+    /// alternative names. Once --out has had some, every command needs this option. An empty file
+    /// ends them.
     #[arg(long)]
     exceptions: Option<PathBuf>,
     /// Path to the policy that defines the assignments [default: grade.toml in the workspace].
@@ -109,17 +111,18 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         !course.assignments.is_empty(),
         "the policy has no assignments: add a table such as [assignments.lab3] for each, as grade.toml shows"
     );
-    let exceptions = Exceptions::find(options.exceptions.as_deref(), &course)?;
     let out = options.out.as_deref().map(resolved).transpose()?;
+    let exceptions = Exceptions::find(options.exceptions.as_deref(), out.as_deref(), &course)?;
+    let in_force = options.exceptions.as_deref().filter(|_| !exceptions.students.is_empty());
     if let Some(out) = &out {
         super::run::check_outside(&root, out)?;
     }
     let gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
     let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
 
-    print(&term.summary()?);
+    print(&term.summary(&line::current())?);
     match &options.out {
-        Some(out) => term.write(out)?,
+        Some(out) => term.write(out, in_force)?,
         None => {
             print("\npass --out FOLDER to write term.csv and export scores for your platform\n");
         }
@@ -138,8 +141,12 @@ impl Term {
     ) -> Result<Term> {
         let (mut students, of_groups) = students::identify(&course, &gradings, exceptions)?;
         for (group, shared) in &of_groups.students {
-            groups::apply(group, shared, &course, &gradings, &mut students)
-                .with_context(|| exceptions::header(group))?;
+            let applied = groups::apply(group, shared, &course, &gradings, &mut students);
+            match applied.with_context(|| exceptions::header(group)) {
+                // Whoever has dropped the course may since have left every roster.
+                Err(error) if shared.dropped => eprintln!("warning: {error:#}"),
+                applied => applied?,
+            }
         }
         let accounts = account::settle(&course, &gradings, &students, counts)?;
         Ok(Term { course, gradings, accounts })
@@ -154,7 +161,8 @@ impl Term {
         })
     }
 
-    fn write(&self, out: &Path) -> Result<()> {
+    /// Writes the output folder. `exceptions` is the file of the exceptions, if there are any.
+    fn write(&self, out: &Path, exceptions: Option<&Path>) -> Result<()> {
         let table = self.table()?;
         let for_excel = ("term-excel.csv".to_owned(), spreadsheet::with_mark(&table));
         let sheets = self.sheets()?;
@@ -164,6 +172,7 @@ impl Term {
         scratch::create_folder(out, 0o700)?;
         let ledger = Ledger::new(out);
         ledger.ensure_free(files.iter().map(|(name, _)| name))?;
+        Exceptions::remember(exceptions, out)?;
         let current: BTreeSet<&Path> = files.iter().map(|(name, _)| Path::new(name)).collect();
         // Remove the score exports and student reports that were written earlier but are not part of this output.
         // Otherwise, staff might import or hand out their stale scores.
@@ -178,10 +187,13 @@ impl Term {
         // This includes the exports that were just removed. Staff may have uploaded them.
         for (n, assignment) in self.course.assignments.iter().enumerate() {
             if let Some(Graded { sheet: Some(sheet), .. }) = &self.gradings[n] {
-                let conflicts =
-                    self.accounts.iter().filter_map(|it| it.entries[n].conflict.as_ref());
+                let conflicts = self.accounts.iter().filter_map(|account| {
+                    let (name, verdict) = account.entries[n].verdict.as_ref()?;
+                    Some((&**name, verdict.conflict()?))
+                });
+                let export = self.export(n).map_or_default(|(.., export)| export);
                 let file = out.join(gradings::export_name(assignment, sheet));
-                sheet.remember(&file, conflicts.map(|(name, conflict)| (&**name, conflict)))?;
+                sheet.remember(&file, &export, conflicts)?;
             }
         }
         ledger.close()?;
@@ -195,6 +207,9 @@ impl Term {
                 "import these files from the --out folder, not those from `grade run`: \
                  {names}\n"
             ));
+            if self.course.assignments.iter().any(|assignment| assignment.due.is_some()) {
+                print(&format!("{}\n", sheet::LATE_POLICY));
+            }
             for grading in self.gradings.iter().flatten().filter(|one| one.sheet.is_none()) {
                 let folder = grading.folder.display();
                 print(&format!(

@@ -1,12 +1,15 @@
 //! Writes `grades.csv` and `students.csv`. An unknown score is left empty, not written as 0.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 
 use super::details::AllDetails;
 use crate::class::gradebook::{Gradebook, StudentScore};
+use crate::class::note::Note;
 use crate::class::spreadsheet::{harmless, number, text, writer};
 
-/// Formats `grades.csv`, which has a line for each submission.
+/// Formats `grades.csv`, which has a line for each submission, with its points before any late penalty.
 pub fn submissions(book: &Gradebook) -> Result<String> {
     let parts = book.parts();
     let mut writer = writer();
@@ -15,6 +18,10 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
     header.extend(parts.iter().map(|(part, _)| *part));
     header.extend(book.tests.iter().map(|terms| &*terms.about.test));
     writer.write_record(header)?;
+    let standings = book.standings();
+    let is_open = |one: &&StudentScore| one.withheld.iter().any(|note| *note != Note::Unfinished);
+    let rows = standings.iter().filter(is_open).filter_map(|one| one.row);
+    let withheld: BTreeSet<&String> = rows.map(|row| &row.submission).collect();
     for row in &book.rows {
         let marks = row.marks.clone().unwrap_or_default();
         let fields = [
@@ -24,7 +31,7 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
             marks.complete.to_string(),
             marks.problem.clone().unwrap_or_default(),
             marks.findings.to_string(),
-            marks.needs_attention().to_string(),
+            (marks.needs_attention() || withheld.contains(&row.submission)).to_string(),
         ];
         let tests = (0..book.tests.len()).map(|n| n..n + 1);
         let columns = parts.iter().map(|(_, tests)| tests.clone()).chain(tests);

@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use labbase::shell::quoted;
 
 use super::details::{AllDetails, Details};
+use crate::class::conflict::Conflict;
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Marks, Row, StudentScore};
-use crate::class::note::Note;
+use crate::class::note::{Note, Remedy};
+use crate::class::rule::Verdict;
 use crate::class::sheet::CAPPED;
 use crate::class::unused::{Fact, Kind};
 
@@ -30,8 +32,14 @@ const URGENT: [(Note, &str); 22] = [
         Note::OtherVersion,
         "Repack the submission with only the finished version, or keep the graded one.",
     ),
-    (Note::OtherZero, "Pass --replace-zeros if these are automatic zeros for work that came late."),
-    (Note::OtherGrade, "Choose which one stands."),
+    (
+        Note::OtherZero,
+        "It may be an automatic 0 for work that came late, or one that staff entered.",
+    ),
+    (
+        Note::OtherGrade,
+        "Choose which one stands. Repeat --replace-grade until you have uploaded the export.",
+    ),
     (Note::NeedsTime, "Add the submission time to --times and rerun the grader."),
     (
         Note::Disputed,
@@ -69,7 +77,7 @@ const URGENT: [(Note, &str); 22] = [
 
 /// The least urgent concerns, each with advice. They are listed last. A concern that is in neither `URGENT` nor
 /// `MINOR`, such as a lab that does not compile, is listed between the two groups.
-const MINOR: [(Note, &str); 14] = [
+const MINOR: [(Note, &str); 15] = [
     (Note::TimedOut, "The solution exceeded its limits, so the score stands."),
     (Note::PassedOver, "Check that the right version was graded."),
     (Note::IgnoredCode, "Check that the work does not depend on them."),
@@ -89,7 +97,11 @@ const MINOR: [(Note, &str); 14] = [
     (Note::Deferred, "`grade term` applies the late penalties."),
     (
         Note::Nothing,
-        "They get 0 points unless their score is withheld. The 0 is exported once late work would earn nothing, if the roster has the assignment's column.",
+        "They get 0 points unless their score is withheld. Once late work would earn nothing, --zero-missing exports the 0. Pass it only with the whole class's files.",
+    ),
+    (
+        Note::NotGradedAgain,
+        "Their files were not passed, so their earlier results stand. To remove a file, add a row with its name and `nobody` to matches.csv.",
     ),
     (Note::Inferred, "To correct a match, give the file a row in matches.csv."),
     (Note::Ignored, "Only the sources of the labs are graded."),
@@ -117,6 +129,7 @@ pub(crate) struct Rate {
 }
 
 /// An issue that staff should review, with the submissions or students that it affects.
+#[derive(Clone)]
 pub(crate) struct Concern<'a> {
     /// `None` if the title was composed for these cases, as for a lab that does not compile.
     pub(crate) note: Option<Note>,
@@ -124,12 +137,29 @@ pub(crate) struct Concern<'a> {
     pub(crate) cases: Vec<Case<'a>>,
 }
 
+#[derive(Clone)]
 pub(crate) struct Case<'a> {
-    /// The name of the submission or of the student.
-    pub(crate) name: &'a str,
+    pub(crate) student: &'a str,
     pub(crate) row: Option<&'a Row>,
     /// Details about this case, such as the compiler's errors. May be empty.
     pub(crate) text: String,
+    pub(crate) remedies: Vec<Remedy>,
+}
+
+impl<'a> Case<'a> {
+    pub(crate) fn new(student: &'a str, row: Option<&'a Row>) -> Case<'a> {
+        Case { student, row, text: String::new(), remedies: Vec::new() }
+    }
+
+    /// Appends what there is to say about the same student under another `heading`.
+    pub(crate) fn absorb(&mut self, heading: &str, other: &Case) {
+        let submission = other.row.filter(|row| self.row != Some(*row)).map(|row| &row.submission);
+        let prefix = submission.map_or_default(|name| format!("{name}: "));
+        let lines = [&*self.text, &(prefix + heading), &other.text];
+        self.text = lines.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("\n");
+        let new = other.remedies.iter().filter(|remedy| !self.remedies.contains(remedy));
+        self.remedies.extend(new.cloned().collect::<Vec<_>>());
+    }
 }
 
 impl Rate {
@@ -194,11 +224,18 @@ impl<'a> Overview<'a> {
         if has_nothing_to_decide { GROUP } else { advice(note).unwrap_or_default() }
     }
 
-    /// Returns the exact options that settle a note about a student.
-    pub(crate) fn remedies(&self, note: Note, one: &StudentScore) -> Vec<String> {
-        let conflict = one.conflict.iter().filter(|it| it.note() == note);
-        let own = self.rows[one.student].iter().filter_map(|row| remedy(self.book, note, row));
-        conflict.map(|it| it.describe(one.student)).chain(own).collect()
+    /// Returns the options that settle a note about a student. Each is an alternative to the others.
+    pub(crate) fn remedies(&self, note: Note, one: &StudentScore) -> Vec<Remedy> {
+        let conflict = one.conflict().filter(|it| it.note() == note);
+        let own = self.rows[one.student].iter().flat_map(|row| remedies(note, row));
+        conflict.into_iter().flat_map(|it| it.remedies(one.student)).chain(own).collect()
+    }
+
+    /// Returns what staff must know about a student before they can settle a note.
+    pub(crate) fn facts(&self, note: Note, one: &StudentScore) -> Vec<String> {
+        let values = one.conflict().filter(|it| it.note() == note).map(Conflict::values);
+        let own = self.rows[one.student].iter().filter_map(|row| stale_time(self.book, note, row));
+        values.into_iter().chain(own.map(str::to_owned)).collect()
     }
 
     pub(crate) fn details(&self, row: &Row) -> Option<&'a Details> {
@@ -215,12 +252,14 @@ impl<'a> Overview<'a> {
         self.details.values().find_map(|details| details.release.as_deref())
     }
 
-    /// Returns the score export's file name and the students missing from it, apart from those who are withheld.
+    /// Returns the score export's file name, and the students whose scores it lacks for a reason that no note gives: the
+    /// roster lacks them, or their id.
     pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&StudentScore<'a>>)> {
-        let (sheet, export) = self.book.export(&self.standings)?;
-        let exported = BTreeMap::from_iter(export.scores);
-        let lacks =
-            |one: &&StudentScore| one.withheld.is_empty() && !exported.contains_key(one.student);
+        let (sheet, _) = self.book.export(&[])?;
+        let lacks = |one: &&StudentScore| {
+            one.row.and(one.score).is_some()
+                && matches!(one.verdict, None | Some(Verdict::Unlisted))
+        };
         let left_out: Vec<_> = self.standings.iter().filter(lacks).collect();
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
@@ -237,31 +276,31 @@ impl<'a> Overview<'a> {
 
     fn concerns(&self) -> Vec<Concern<'a>> {
         let mut cases: BTreeMap<Topic, Vec<Case>> = BTreeMap::new();
-        for one @ StudentScore { student: name, row, withheld, .. } in &self.standings {
+        for one @ StudentScore { student, row, withheld, .. } in &self.standings {
             let mut own = self.cases(one);
             // A withheld student is listed once, under the first reason, with everything else that there is to say.
             if let Some(&reason) = withheld.first() {
                 let heading = topic(if self.is_here(one) { reason } else { Note::NoScore });
                 own.retain(|((_, note), _)| *note != Some(Note::NoScore));
                 own.sort_by_key(|(topic, _)| *topic != heading);
-                let line = |(topic, Case { text, .. }): (Topic, Case)| match topic {
-                    _ if topic == heading => text,
-                    (title, Some(note)) if withheld.contains(&note) => {
-                        format!("{title}. {}\n{text}", self.advice(note))
+                let mut all = Case::new(student, *row);
+                for ((title, note), case) in own {
+                    match note {
+                        _ if (title, note) == heading => all.absorb("", &case),
+                        Some(note) if withheld.contains(&note) => {
+                            all.absorb(&format!("{title}. {}", self.advice(note)), &case);
+                        }
+                        _ => all.absorb(title, &case),
                     }
-                    (title, _) => format!("{title}\n{text}"),
-                };
-                let text = own.into_iter().map(|it| line(it).trim_end().to_owned() + "\n");
-                let text = text.collect::<String>().trim().to_owned();
-                own = vec![(heading, Case { name, row: *row, text })];
+                }
+                own = vec![(heading, all)];
             }
             for (topic, case) in own {
                 cases.entry(topic).or_default().push(case);
             }
         }
         for name in self.book.export(&self.standings).into_iter().flat_map(|it| it.1.capped) {
-            let case = Case { name, row: None, text: String::new() };
-            cases.entry((CAPPED, None)).or_default().push(case);
+            cases.entry((CAPPED, None)).or_default().push(Case::new(name, None));
         }
         let mut concerns: Vec<Concern> = cases
             .into_iter()
@@ -276,19 +315,18 @@ impl<'a> Overview<'a> {
         let mut cases = Vec::new();
         for &row in &self.rows[one.student] {
             for (topic, text) in row.marks.iter().flat_map(|it| reasons(it, self.details(row))) {
-                cases.push((
-                    topic,
-                    Case { name: &row.submission, row: Some(row), text: text.into() },
-                ));
+                let remedies = topic.1.map_or_default(|note| remedies(note, row));
+                let case =
+                    Case { student: one.student, row: Some(row), text: text.into(), remedies };
+                cases.push((topic, case));
             }
         }
         // The loop above has listed the findings with their lines. A grade on the platform matters only in a conflict.
         let needless = [Note::Findings, Note::Unused(Kind::Grade), Note::GradeReplaced];
         for &note in one.notes.iter().filter(|note| !needless.contains(note)) {
-            let lines =
-                [explanation(note, one.student, one.row, self.book), self.remedies(note, one)];
-            let text = lines.concat().join("\n");
-            cases.push((topic(note), Case { name: one.student, row: one.row, text }));
+            let lines = [explanation(note, one.student, one.row, self.book), self.facts(note, one)];
+            let (text, remedies) = (lines.concat().join("\n"), self.remedies(note, one));
+            cases.push((topic(note), Case { student: one.student, row: one.row, text, remedies }));
         }
         cases
     }
@@ -299,22 +337,33 @@ impl<'a> Overview<'a> {
     }
 }
 
-/// Returns what settles a note about one submission, if that depends on the submission.
-pub(crate) fn remedy(book: &Gradebook, note: Note, row: &Row) -> Option<String> {
-    let (marks, name) = (row.marks.as_ref()?, quoted(&row.submission));
+/// Returns the options of `grade run` that settle a note about one submission.
+pub(crate) fn remedies(note: Note, row: &Row) -> Vec<Remedy> {
+    let Some(marks) = row.marks.as_ref().filter(|marks| !marks.confirmed) else {
+        return Vec::new();
+    };
+    let remedy =
+        |effect, option| Remedy::new(effect, &format!("{option} {}", quoted(&row.submission)));
     match note {
-        Note::TimeUnknown | Note::NeedsTime if row.time.is_none() => {
-            book.timed.contains_key(&row.submission).then(|| REPLACED.to_owned())
-        }
-        _ if marks.confirmed => None,
-        Note::Rejected if marks.is_rejected() => {
-            Some(format!("rerun `grade run` with --reviewed {name} or --confirm {name}"))
+        Note::Rejected | Note::Findings if marks.is_rejected() => vec![
+            remedy("accept the code and grade it", "--reviewed"),
+            remedy("uphold the rejection, so that it earns no points", "--confirm"),
+        ],
+        Note::Findings if marks.has_findings() => {
+            vec![remedy("accept what was flagged", "--reviewed")]
         }
         Note::OtherVersion if marks.passed_over > 0 => {
-            Some(format!("to keep it, rerun `grade run` with --confirm {name}"))
+            vec![remedy("let the score of the graded version stand", "--confirm")]
         }
-        _ => None,
+        _ => Vec::new(),
     }
+}
+
+/// Says why a submission lacks its time, if `note` is about that and the table has one.
+pub(crate) fn stale_time(book: &Gradebook, note: Note, row: &Row) -> Option<&'static str> {
+    let is_about_time = matches!(note, Note::TimeUnknown | Note::NeedsTime);
+    (is_about_time && row.time.is_none() && book.timed.contains_key(&row.submission))
+        .then_some(REPLACED)
 }
 
 /// Converts a score out of `most` to a whole number from 0 to `steps`, rounding down.

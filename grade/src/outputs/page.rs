@@ -2,6 +2,7 @@
 
 mod students;
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use super::html::{address, escaped, head};
@@ -9,7 +10,7 @@ use super::overview::{Case, Concern, Overview, Rate, step};
 use super::{FEEDBACK, REPORT};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Marks, Row, StudentScore};
-use crate::class::note::Note;
+use crate::class::note::{Note, Remedy};
 use crate::files::text::clip;
 use crate::maps::grouped;
 
@@ -68,8 +69,15 @@ impl<'a> Page<'a> {
     fn navigation(&mut self) -> fmt::Result {
         self.html.push_str("<nav><a href=#tests>Tests</a> <a href=#students>Students</a>");
         let sheet = self.overview.book.export(&[]).map(|(sheet, _)| &*sheet.file);
-        for file in ["students-excel.csv", "grades-excel.csv"].into_iter().chain(sheet) {
-            write!(self.html, r#" <a href="{}">{}</a>"#, address(&[file]), escaped(file))?;
+        // `grades.csv` is not linked, since its points precede late penalties and any review.
+        let export = sheet.map(|file| ("Scores to upload", file));
+        for (label, file) in [("Final scores", "students-excel.csv")].into_iter().chain(export) {
+            write!(
+                self.html,
+                r#" <a href="{}">{label} ({})</a>"#,
+                address(&[file]),
+                escaped(file)
+            )?;
         }
         writeln!(self.html, "</nav>")
     }
@@ -114,22 +122,37 @@ impl<'a> Page<'a> {
         if let Some(note) = overview.other_scale() {
             writeln!(self.html, "<p class=warn>{}</p>", escaped(&note))?;
         }
-        for concern in &overview.concerns {
-            self.concern(concern)?;
-        }
-        if let Some((file, standings)) = overview.left_out() {
-            let case = |one: &&StudentScore<'a>| Case {
-                name: one.student,
-                row: one.row,
-                text: String::new(),
-            };
-            let cases = standings.iter().map(case).collect();
-            self.concern(&Concern { note: None, title: &format!("not in {file}"), cases })?;
+        let (file, left_out) = overview.left_out().unwrap_or_default();
+        let cases = left_out.iter().map(|one| Case::new(one.student, one.row)).collect();
+        let title = format!("not in {file}");
+        let all =
+            overview.concerns.iter().cloned().chain([Concern { note: None, title: &title, cases }]);
+        for concern in self.once_each(all) {
+            self.concern(&concern)?;
         }
         if self.html.len() == empty {
             self.html.push_str("<p class=dim>Nothing.</p>\n");
         }
         writeln!(self.html, "</section>")
+    }
+
+    /// Lists each student only under their most urgent concern, and adds the others to that case.
+    fn once_each<'c>(&self, concerns: impl Iterator<Item = Concern<'c>>) -> Vec<Concern<'c>> {
+        let (mut merged, mut places) = (Vec::<Concern>::new(), BTreeMap::new());
+        for Concern { note, title, cases } in concerns {
+            let (here, advice) = (merged.len(), note.map(|note| self.overview.advice(note)));
+            let heading = advice.map_or(title.to_owned(), |advice| format!("{title}. {advice}"));
+            merged.push(Concern { note, title, cases: Vec::new() });
+            for case in cases {
+                let next = merged[here].cases.len();
+                match *places.entry(case.student).or_insert((here, next)) {
+                    place if place == (here, next) => merged[here].cases.push(case),
+                    (concern, n) => merged[concern].cases[n].absorb(&heading, &case),
+                }
+            }
+        }
+        merged.retain(|concern| !concern.cases.is_empty());
+        merged
     }
 
     fn concern(&mut self, concern: &Concern) -> fmt::Result {
@@ -146,7 +169,7 @@ impl<'a> Page<'a> {
             r#"<details class=concern><summary><span class="count {class}">{count}</span>"#
         )?;
         write!(self.html, r#"<span><span class="{class}">{title}</span>"#)?;
-        let student = |case: &Case| link(case.row.map_or(case.name, |row| &row.student), None);
+        let student = |case: &Case| link(case.student, None);
         let mut names: Vec<String> = cases.iter().take(NAMES).map(student).collect();
         names.extend((count > NAMES).then(|| "...".to_owned()));
         write!(self.html, "<span class=dim>: {}</span>", names.join(SEPARATOR))?;
@@ -155,11 +178,22 @@ impl<'a> Page<'a> {
             write!(self.html, "<p class=dim>{advice}</p>")?;
         }
         let (plain, explained): (Vec<&Case>, _) =
-            cases.iter().partition(|case| case.text.is_empty());
+            cases.iter().partition(|case| case.text.is_empty() && case.remedies.is_empty());
         // Options such as `--reviewed` take the submission's name.
         let name = |case: &Case| case.row.map_or_else(|| student(case), with_submission);
         for case in explained {
-            writeln!(self.html, "{}<pre>{}</pre>", name(case), escaped(&excerpt(&case.text)))?;
+            write!(self.html, "<p>{}</p>", name(case))?;
+            if !case.text.is_empty() {
+                writeln!(self.html, "<pre>{}</pre>", escaped(&excerpt(&case.text)))?;
+            }
+            for Remedy { effect, option } in &case.remedies {
+                let (effect, option) = (escaped(effect), escaped(option));
+                writeln!(
+                    self.html,
+                    "<p class=remedy>To {effect}, rerun your <code>grade run</code> command with \
+                     <kbd>{option}</kbd></p>"
+                )?;
+            }
         }
         let plain: Vec<String> = plain.into_iter().map(name).collect();
         writeln!(self.html, "{}</div></details>", plain.join(SEPARATOR))

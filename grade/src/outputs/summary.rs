@@ -5,7 +5,8 @@ use std::path::Path;
 
 use super::overview::{Concern, Overview, Rate, step};
 use crate::class::grade::rounded;
-use crate::class::sheet::ZEROS;
+use crate::class::rule::Verdict;
+use crate::class::sheet::{LATE_POLICY, ZERO_MISSING, ZEROS};
 
 /// The number of terminal lines that the brief summary may use. This leaves one line for the prompt, and one for a
 /// blank line above the summary.
@@ -22,7 +23,7 @@ const NAMES: usize = 18;
 const BAR: usize = 40;
 
 impl Overview<'_> {
-    /// Returns the unabridged summary, which lists every failed test and every affected student or submission.
+    /// Returns the unabridged summary, which lists every failed test and every affected student.
     pub(crate) fn in_full(&self) -> String {
         let mut rates: Vec<String> = self.rates.iter().map(|rate| self.rate(rate)).collect();
         for (line, _) in
@@ -113,7 +114,7 @@ impl Overview<'_> {
         let (shown, others) = self.concerns.split_at(shown);
         let mut lines: Vec<String> = shown.iter().map(|concern| cases(concern, COLUMNS)).collect();
         if !others.is_empty() {
-            let names = others.iter().flat_map(|concern| &concern.cases).map(|case| case.name);
+            let names = others.iter().flat_map(|concern| &concern.cases).map(|case| case.student);
             let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
             lines.push(list(&format!("{} other things to review", others.len()), &names, COLUMNS));
         }
@@ -125,13 +126,26 @@ impl Overview<'_> {
             let names: Vec<&str> = standings.iter().map(|standing| standing.student).collect();
             list(&format!("not in {file}"), &names, columns)
         });
-        // If only part of the class was passed in, these zeros are wrong.
-        let zeros = self.book.export(&self.standings).and_then(|(sheet, export)| {
-            let absent = self.standings.iter().filter(|one| one.row.is_none());
-            let zeros = absent.filter(|one| export.scores.contains(&(one.student, 0.0))).count();
-            (zeros > 0).then(|| format!("{}: {ZEROS}: {zeros}", sheet.file))
-        });
-        left_out.into_iter().chain(zeros).chain(self.other_scale()).collect()
+        let mut notes = Vec::from_iter(left_out);
+        if let Some((sheet, export)) = self.book.export(&self.standings) {
+            notes
+                .extend(self.book.late.is_some().then(|| format!("{}: {LATE_POLICY}", sheet.file)));
+            let absent = || self.standings.iter().filter(|one| one.row.is_none());
+            let zeros = absent().filter(|one| export.scores.contains(&(one.student, 0.0))).count();
+            notes.extend((zeros > 0).then(|| format!("{}: {ZEROS}: {zeros}", sheet.file)));
+            let blank = absent().filter(|one| one.verdict == Some(Verdict::NoZero));
+            let blank: Vec<&str> = blank.map(|one| one.student).collect();
+            if !blank.is_empty() {
+                notes.push(list(
+                    &format!("no 0 for missing work in {}", sheet.file),
+                    &blank,
+                    columns,
+                ));
+                notes.push(format!("  {ZERO_MISSING}"));
+            }
+        }
+        notes.extend(self.other_scale());
+        notes
     }
 }
 
@@ -142,7 +156,8 @@ fn paragraphs(paragraphs: [Vec<String>; 3]) -> Vec<String> {
 }
 
 fn cases(concern: &Concern, columns: usize) -> String {
-    let names: Vec<&str> = concern.cases.iter().map(|case| case.name).collect();
+    let mut names: Vec<&str> = concern.cases.iter().map(|case| case.student).collect();
+    names.dedup();
     list(concern.title, &names, columns)
 }
 

@@ -129,7 +129,8 @@ fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Ro
                 eprintln!("warning: {} is not in the zip, since others may see it", path.display());
                 files.remove(&name);
                 if name == REPORT {
-                    let plain = report::text(&read_json(&folder(row).join(GRADE))?, "")?;
+                    let plain =
+                        report::text(&read_json(&folder(row).join(GRADE))?, "", ledger.folder())?;
                     files.insert(name, plain.into_bytes());
                 }
             }

@@ -8,12 +8,12 @@ use super::withheld::{FAIL, PASS, expect};
 use super::{Course, ended};
 use crate::common::command;
 
-const TERM: &str = "seeds = 1\n[assignments.lab]\nlabs = [3, 4]\n\
+pub(super) const TERM: &str = "seeds = 1\n[assignments.lab]\nlabs = [3, 4]\n\
     due = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
-const RUN: &str = "--out=out --assignment=lab --roster=roster.csv --times=times.csv";
+pub(super) const RUN: &str = "--out=out --assignment=lab --roster=roster.csv --times=times.csv";
 
 /// Returns a course in which Al's work came a day late and earns 31.5 of 35 points. Bo's came on time, and earns none.
-fn course(name: &str, policy: &str) -> Course {
+pub(super) fn course(name: &str, policy: &str) -> Course {
     let course = Course::new(name, policy, 0);
     course.hand_in("al_LATE_11_901_lab", PASS);
     course.hand_in("bo_12_902_lab", FAIL);
@@ -29,17 +29,20 @@ fn the_term_follows_a_choice_until_either_value_changes() {
     assert!(!course.run(RUN, 0).contains("time unknown"));
     course.export_from_canvas(35, ["0.00", "20.00"]);
     let printed = course.run_term(&[], 1);
-    expect(&printed, "the platform has a 0 (1): Al in lab\n  Pass --replace-zeros");
-    expect(&printed, "20 on the platform, 0 here: pass --keep-grade 'lab=Bo' or --replace-grade");
+    expect(&printed, "the platform has a 0 (1): Al in lab\n");
+    expect(&printed, "--out=term --replace-zeros\n");
+    expect(&printed, "Bo in lab: 20 on the platform, 0 here\n    to keep the platform's 20: ");
     course.expect_in("term/term.csv", "\nAl,al,,35,");
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "");
 
     course.run_term(&["--replace-zeros"], 1);
     expect(&course.run_term(&["--keep-grade=Bo"], 2), "must be ASSIGNMENT=STUDENT");
     expect(&course.run_term(&["--keep-grade=lab=Cy"], 2), "has no student `Cy`");
-    course.run_term(&["--keep-grade=lab=Bo"], 0);
+    expect(&course.run_term(&["--keep-grade=lab=Bo", "--replace-grade=lab=Bo"], 2), "omit one");
+    course.run_term(&["--keep-grade=lab=Bo", "--replace-zeros"], 0);
     course.run(RUN, 0);
-    course.run_term(&[], 0);
+    expect(&course.run_term(&[], 1), "the platform has a 0 (1): Al in lab\n");
+    course.run_term(&["--replace-zeros"], 0);
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,31.5");
     course.expect_in("term/term.csv", "\nBo,bo,20,35,");
     course.expect_in("term/feedback/Bo.txt", "lab: 20 of 35 points\n  the platform's grade stands");
@@ -59,7 +62,8 @@ fn the_term_follows_a_choice_until_either_value_changes() {
 
     // They later give Al a 0 for cheating. Keeping it outlasts the next batch of zeros.
     course.export_from_canvas(35, ["0.00", "20.00"]);
-    course.run_term(&[], 1);
+    course.write("exceptions.toml", "");
+    course.run_term(&["--exceptions=exceptions.toml"], 1);
     course.run_term(&["--keep-grade=lab=Al"], 0);
     course.run_term(&["--replace-zeros"], 0);
     course.expect_in("term/feedback/Al.txt", "lab: 0 of 35 points\n  1 day late\n  the platform's");
@@ -74,7 +78,8 @@ fn the_term_follows_a_choice_until_either_value_changes() {
 
     // A cell that is not a number counts too, although it is newer than the grading run.
     course.export_from_canvas(35, ["EX", "B+"]);
-    expect(&course.run_term(&[], 1), "a grade cell needs manual review (1): Bo in lab");
+    course.write("exceptions.toml", "");
+    expect(&course.run_term(&[by_hand], 1), "a grade cell needs manual review (1): Bo in lab");
     course.expect_in("term/term.csv", "\nAl,al,0,0,");
     course.run(RUN, 1);
     course.export_from_canvas(35, ["", ""]);
@@ -89,12 +94,12 @@ fn a_single_assignment_follows_a_choice_in_its_export_table_and_report() {
     let course = course("platform-run", late);
     course.export_from_canvas(70, ["0", "40"]);
     let run = |options: &str, code| course.run(&format!("{RUN} {options}"), code);
-    expect(&run("--scale", 1), "Bo: 40 on the platform, 0 here: pass --keep-grade Bo or");
+    expect(&run("--scale", 1), "Bo: 40 on the platform, 0 here\n  Bo: to keep the platform's 40: ");
     course.expect_in("out/bo_12/feedback/report.txt", "on hold");
     course.expect_in("out/index.html", "withheld: needs staff, the platform has a 0");
     assert_eq!(course.read("out/summary.txt").matches("Bo").count(), 1);
 
-    for options in ["--scale --replace-zeros --keep-grade=Bo", "--scale"] {
+    for options in ["--scale --replace-zeros --keep-grade=Bo", "--scale --replace-zeros"] {
         run(options, 0);
         assert_eq!(course.scores_in("out/canvas.csv"), "Al,11,,63");
         course.expect_in("out/students.csv", "\nBo,20,35,");
@@ -102,6 +107,8 @@ fn a_single_assignment_follows_a_choice_in_its_export_table_and_report() {
         course.expect_in("out/summary.txt", "mean 25.75");
         course.expect_in("out/index.html", "<b>25.75</b> mean");
     }
+    course.export_from_canvas(70, ["63", "40"]);
+    run("--scale", 0);
     ended(command(&course.0, &["merge", "out", "--out=merged"]), 0);
     course.expect_in("merged/students.csv", "\nBo,20,35,");
 
@@ -112,7 +119,7 @@ fn a_single_assignment_follows_a_choice_in_its_export_table_and_report() {
 
 #[test]
 #[ignore = "make e2e"]
-fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
+fn a_missing_submission_gets_its_zero_on_request_once_nothing_can_change_it() {
     let course = Course::new("platform-absent", TERM, 0);
     course.hand_in("al_11_901_lab", PASS);
     course.write("times.csv", "submission,time\nal_11,2026-11-25T12:00Z");
@@ -122,21 +129,25 @@ fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
         course.write("roster.csv", &format!("{header}\n{rows}"));
     };
     let has_zero = |options: &[&str], code| {
-        let printed = course.run_term(options, code);
+        let printed = course.run_term(&[options, &["--zero-missing"]].concat(), code);
         let has_zero = course.scores_in("term/lab-canvas.csv").ends_with(",12,,0");
-        assert_eq!(printed.contains("the 0 is exported once"), code == 0 && !has_zero);
+        assert_eq!(printed.contains("only with the whole class"), code == 0 && !has_zero);
         assert_eq!(printed.contains("lab: zeros exported for missing work: 1\n"), has_zero);
         has_zero
     };
     roster(",");
     course.run(RUN, 0);
+    let printed = course.run_term(&[], 0);
+    expect(&printed, "nothing handed in (1): Li, Bo in lab\n  --zero-missing exports it");
+    assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,35");
     assert!(has_zero(&[], 0));
     assert_eq!(course.read("term/term.csv").lines().count(), 3, "the test student is left out");
 
     course.write("exceptions.toml", "students.'Bo Li'.extra_days.lab = 36500");
     assert!(!has_zero(&["--exceptions=exceptions.toml"], 0));
+    course.write("exceptions.toml", "");
     roster("18,");
-    assert!(!has_zero(&[], 1));
+    assert!(!has_zero(&["--exceptions=exceptions.toml"], 1));
     assert!(!course.run_term(&[], 1).contains("nothing handed in"), "Bo is listed once");
     roster(",2199-01-01T00:00Z");
     assert!(!has_zero(&[], 0));
@@ -149,19 +160,24 @@ fn a_missing_submission_gets_its_zero_once_nothing_can_change_it() {
 
 #[test]
 #[ignore = "make e2e"]
-fn a_regrade_of_one_student_exports_no_zero_for_the_others() {
+fn a_regrade_of_one_student_exports_no_zero_for_missing_work() {
     let late = "seeds = 1\n[late]\ndue = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
     let course = course("platform-appeal", late);
     course.run(RUN, 0);
     let mut regrade = command(&course.0, &["run", "--root=toy", "--build=build", "--regrade=out"]);
     regrade.args(RUN.replace("=out", "=appeal").split(' ')).arg("class/al_LATE_11_901_lab.tar.gz");
     ended(regrade, 0);
-    assert_eq!(course.scores_in("appeal/canvas.csv"), "Al,11,,31.5");
+    assert_eq!(course.scores_in("appeal/canvas.csv"), "Al,11,,31.5 Bo,12,,0");
+    course.expect_in("appeal/students.csv", "\nBo,0,35,bo_12,0,0,not graded again");
 
-    // A new run cannot tell that Bo was left out, so it says what it has exported.
+    // A new run cannot tell that Bo was left out, so it leaves the cell blank.
     fs::remove_file(course.0.join("class/bo_12_902_lab.tar.gz")).unwrap();
     let printed = course.run(&RUN.replace("=out", "=new"), 0);
+    expect(&printed, "no 0 for missing work in canvas.csv (1): Bo\n  --zero-missing exports it");
+    assert_eq!(course.scores_in("new/canvas.csv"), "Al,11,,31.5");
+    let printed = course.run(&RUN.replace("=out", "=new --zero-missing"), 0);
     expect(&printed, "canvas.csv: zeros exported for missing work: 1");
+    assert_eq!(course.scores_in("new/canvas.csv"), "Al,11,,31.5 Bo,12,,0");
 }
 
 #[test]
@@ -184,7 +200,8 @@ fn the_term_follows_a_choice_that_its_grading_run_made_later() {
         assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,0");
 
         run(" --replace-grade=Al");
-        term();
+        expect(&course.run_term(&["--policy=term.toml"], 1), "35 on the platform, 0 here");
+        course.run_term(&["--policy=term.toml", "--replace-grade=lab=Al"], 0);
         assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,0 Bo,12,,0");
     }
 

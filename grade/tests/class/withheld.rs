@@ -108,7 +108,9 @@ fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
     expect(&printed, "may be the finished one). Repack");
     expect(&course.run_term(&[], 1), "has 100 points, not 35; pass --scale or --raw");
     assert!(!course.0.join("term/lab-canvas.csv").exists());
-    expect(&course.run_term(&["--scale"], 1), "--reviewed al_11 or --confirm al_11");
+    let printed = course.run_term(&["--scale"], 1);
+    expect(&printed, "to accept the code and grade it, rerun `grade run` with --reviewed al_11");
+    expect(&printed, "earns no points, rerun `grade run` with --confirm al_11");
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "");
 
     fs::remove_dir_all(course.0.join("class/bo_12_902_lab/raft")).unwrap();
@@ -119,11 +121,13 @@ fn a_rejection_and_an_inner_archive_wait_for_staff_in_every_export() {
 
     // Al appeals successfully, and the term switches to raw points.
     course.export_from_canvas(100, ["30", "100"]);
-    expect(&course.run_term(&["--raw"], 1), "has another grade (1): Al in lab\n");
+    expect(&course.run_term(&["--raw"], 1), "has another grade (2): Al in lab; Bo in lab\n");
+    let lower = ["--raw", "--replace-grade=lab=Bo"];
+    course.run_term(&lower, 1);
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Bo,12,,35");
 
     course.export_from_canvas(100, ["", "100"]);
-    course.run_term(&["--raw"], 0);
+    course.run_term(&lower, 0);
     assert_eq!(course.scores_in("term/lab-canvas.csv"), "Al,11,,0 Bo,12,,35");
 
     // An earlier release exported these points without a choice, and kept no record.
@@ -237,10 +241,13 @@ fn an_export_fits_the_platform_and_replaces_only_its_own_grades() {
     fs::remove_file(course.0.join("out/canvas.exported.json")).unwrap();
     course.export_from_canvas(100, ["30.00", "0.00"]);
     course.hand_in("bo_12_902_lab", PASS);
+    expect(&course.run(&format!("{run} --out=out --scale"), 1), "the platform has a 0 (1): Bo\n");
     for _ in 0..2 {
-        expect(&course.run(&format!("{run} --out=out --scale"), 1), "has another grade (1): Al\n");
+        let printed = course.run(&format!("{run} --out=out --scale --replace-zeros"), 1);
+        expect(&printed, "has another grade (1): Al\n");
         assert_eq!(course.scores_in("out/canvas.csv"), "Bo,12,,100");
     }
+    course.export_from_canvas(100, ["30.00", "100.00"]);
     course.run(&format!("{run} --out=out --scale --keep-grade=Al"), 0);
     ended(command(&course.0, &["merge", "out", "--out=merged"]), 0);
     assert_eq!(course.scores_in("merged/canvas.csv"), "Bo,12,,100");

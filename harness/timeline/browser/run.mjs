@@ -484,6 +484,13 @@ const grading = {
     assert.match(await concern.locator("pre").first().innerText(), /"<\/pre><script>alert\(1\)<\/script>"/);
     assert.equal(await tab.locator("script, img").count(), 0);
   },
+  async "no reason or remedy is cut off"(tab) {
+    await tab.setViewportSize({ width: 480, height: 650 });
+    await tab.locator("#staff details").evaluateAll((all) => all.forEach((it) => (it.open = true)));
+    assert.ok(await tab.locator("#staff .remedy").first().isVisible());
+    const cut = (all) => all.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.textContent);
+    assert.deepEqual(await tab.locator("#staff pre, #staff .remedy").evaluateAll(cut), []);
+  },
   async "the distribution has every student with points, and tests are ordered by their failures"(tab) {
     const counts = async (selector) => (await tab.locator(selector).allTextContents()).map((text) => parseInt(text));
     const scored = await tab.locator("tbody tr:has(th a) b:not(:empty)").count();

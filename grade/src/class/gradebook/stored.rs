@@ -6,7 +6,6 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::{Gradebook, Guesses};
-use crate::class::recipient::Recipient;
 use crate::class::reserved::GRADEBOOK;
 use crate::files::read_json;
 
@@ -20,7 +19,8 @@ use crate::files::read_json;
 /// 6. `numbers` in `deadlines`
 /// 7. `has_rejected_lab` and `confirmed` in marks, `committed` in claims, and `raw` and `grades` in `sheet`
 /// 8. `timed`, and `absent` in `sheet`
-const VERSION: u32 = 8;
+/// 9. `kept`, and `unlisted` in `sheet`
+const VERSION: u32 = 9;
 
 impl Gradebook {
     /// Reads the gradebook in a grading run's output folder.
@@ -49,47 +49,43 @@ impl Gradebook {
     }
 
     pub(crate) fn json(&self) -> Result<String> {
+        self.json_with(VERSION)
+    }
+
+    fn json_with(&self, version: u32) -> Result<String> {
         #[derive(Serialize)]
         struct File<'a> {
             version: u32,
             #[serde(flatten)]
             book: &'a Gradebook,
         }
-        Ok(serde_json::to_string(&File { version: self.version(), book: self })? + "\n")
+        Ok(serde_json::to_string(&File { version, book: self })? + "\n")
     }
 
-    /// Returns the lowest version from 3 on that can hold this gradebook. Stored fingerprints cover the version, so a
-    /// higher one would outdate the reports that staff have edited.
-    fn version(&self) -> u32 {
-        let can_open = self.recipients.values().all(Recipient::can_open);
+    /// Returns the text that the fingerprints in the reports' stamps cover. It must stay as it is, or the reports that
+    /// staff have edited would be outdated, and so it names the lowest version that has these facts.
+    pub(crate) fn fingerprinted(&self) -> Result<String> {
         let mut marks = self.rows.iter().filter_map(|row| row.marks.as_ref());
-        if !self.timed.is_empty() || self.sheet.iter().any(|sheet| !sheet.absent.is_empty()) {
-            VERSION
-        } else if marks.any(|marks| marks.has_rejected_lab || marks.confirmed)
+        let needs_7 = marks.any(|marks| marks.has_rejected_lab || marks.confirmed)
             || self.deadlines.claims.values().any(|claim| claim.committed.is_some())
-            || self.sheet.iter().any(|sheet| sheet.raw || !sheet.grades.is_empty())
-        {
-            7
-        } else if !self.deadlines.numbers.is_empty() {
-            6
-        } else if !self.guesses.rows.is_empty() || !self.viewers.is_empty() || !can_open {
-            5
-        } else if !self.guesses.is_empty() || !self.recipients.is_empty() {
-            4
-        } else {
-            3
-        }
+            || self.sheet.iter().any(|sheet| sheet.raw || !sheet.grades.is_empty());
+        let otherwise = if self.deadlines.numbers.is_empty() { 3 } else { 6 };
+        self.for_scores().json_with(if needs_7 { 7 } else { otherwise })
     }
 
-    /// Returns a copy with only the facts that points and the students' reports depend on. The others must not make a
-    /// file that staff have edited out of date, since an earlier release graded the same class without recording them.
+    /// Returns a copy with only the facts that points and the students' reports depend on. The others may differ between
+    /// shards and reruns, and must not make a file that staff have edited out of date.
     pub(crate) fn for_scores(&self) -> Gradebook {
         let mut book = self.clone();
         book.guesses = Guesses::default();
         book.recipients.clear();
         book.viewers.clear();
         book.timed.clear();
-        book.sheet.iter_mut().for_each(|sheet| sheet.absent.clear());
+        book.kept.clear();
+        if let Some(sheet) = &mut book.sheet {
+            sheet.absent.clear();
+            sheet.unlisted = None;
+        }
         book
     }
 }

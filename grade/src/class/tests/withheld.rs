@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::rule::{Basis, Verdict};
 use super::sheet::{Sheet, Total};
 use super::tables::class;
 use super::*;
@@ -128,18 +129,18 @@ fn no_platforms_export_replaces_a_grade_that_somebody_entered() {
             let table = roster.replace("GRADE", grade).replace("()", "").replace(", %", ",-");
             let class = class(&[file], table, "", options).unwrap();
             let mut sheet = class.sheet.unwrap();
-            sheet.recall(&path).unwrap();
-            sheet.compare(&class.known.unused, 100.0);
+            sheet.recall(Some(&path), None).unwrap();
+            sheet.normalize(&class.known.unused, 100.0);
             let al = &*class.entries[0].student;
-            let is_final = sheet.conflict(total, al, score, false).is_none();
+            let is_final = sheet.judge(total, al, score, Basis::Work) == Some(Verdict::Export);
             let export = sheet.export(total, is_final.then_some((al, score)).into_iter());
             ledger::save(&path, sheet.text(total, &export).unwrap()).unwrap();
-            sheet.remember(&path, []).unwrap();
+            sheet.remember(&path, &export, []).unwrap();
             assert_eq!(export.scores.len(), usize::from(is_final), "{roster}");
             is_final
         };
-        assert!(is_exported("", 24.5) && is_exported("", 28.0), "{roster}");
-        assert!(is_exported("24.50", 35.0), "{roster}");
+        assert!(is_exported("", 24.5) && is_exported("24.50", 28.0), "{roster}");
+        assert!(is_exported("24.50", 35.0) && !is_exported("35.00", 28.0), "{roster}");
         assert!(!is_exported("30.00", 35.0) && !is_exported("30.00", 35.0), "{roster}");
         assert!(is_exported("30.00", 30.0), "{roster}");
     }
@@ -156,9 +157,10 @@ fn a_grade_is_kept_in_the_default_column_and_for_a_student_without_a_number() {
         let path = folder.path().join("scores.csv");
         let first = sheet.export(total, scores(30.0, 10.0).into_iter());
         ledger::save(&path, sheet.text(total, &first).unwrap()).unwrap();
-        sheet.recall(&path).unwrap();
-        sheet.compare(&class.known.unused, 100.0);
-        let differs = |it: &(&str, f64)| sheet.conflict(total, it.0, it.1, false).is_some();
+        sheet.recall(Some(&path), None).unwrap();
+        sheet.normalize(&class.known.unused, 100.0);
+        let differs =
+            |it: &(&str, f64)| sheet.judge(total, it.0, it.1, Basis::Work) != Some(Verdict::Export);
         scores(35.0, 10.0)
             .into_iter()
             .filter(differs)

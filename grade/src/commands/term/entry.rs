@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::class::conflict::Conflict;
 use crate::class::note::Note as OfRun;
+use crate::class::rule::Verdict;
+use crate::class::sheet::ZERO_MISSING;
 use crate::class::unused::Kind;
 use crate::outputs::overview::advice;
 
@@ -12,8 +13,7 @@ use crate::outputs::overview::advice;
 pub(super) struct Entry {
     /// The student's name in the grading run. The score is exported to the platform under this name.
     ///
-    /// `None` if the score must not be exported. For example, the 0 for missing work is not exported while that work
-    /// could still earn points.
+    /// `None` if the score must not be exported. For example, the 0 for missing work is exported only on request.
     pub(super) member: Option<String>,
     /// The name of the submission that the score is based on.
     pub(super) submission: Option<String>,
@@ -22,9 +22,9 @@ pub(super) struct Entry {
     pub(super) days_late: Option<u64>,
     pub(super) slip_days: Option<u64>,
     pub(super) notes: BTreeSet<Note>,
-    /// The student's name in the grading run, and their other grade on the platform.
-    pub(super) conflict: Option<(String, Conflict)>,
-    /// The exact options that settle some of the notes.
+    /// The student's name in the grading run, and what the export does with their score.
+    pub(super) verdict: Option<(String, Verdict)>,
+    /// What settles some of the notes in the grading run.
     pub(super) remedies: Vec<(Note, String)>,
 }
 
@@ -38,6 +38,7 @@ pub(super) enum Note {
     Absent,
     BalanceUnknown,
     NotInSheet,
+    Unlisted,
     Differs,
     NotAccepted,
     ByHand,
@@ -120,6 +121,7 @@ impl Note {
             Note::Absent => "not in the grading",
             Note::BalanceUnknown => "depends on the slip days of an earlier assignment",
             Note::NotInSheet => "has no id for the platform's file",
+            Note::Unlisted => "not exported, because the roster lacks them",
             Note::Differs => "has another score in the grading's own files",
             Note::NotAccepted => "a submission came too late",
             Note::ByHand => "score by hand",
@@ -134,15 +136,14 @@ impl Note {
             Note::OrderUnknown => "rerun `grade run` with --times",
             Note::Absent => "set `excused`, `dropped`, `score` or `name` in --exceptions",
             Note::BalanceUnknown => "grade or resolve that assignment first",
+            Note::Unlisted => "to export their scores, pass a download that has them as --roster",
             Note::NotExcusedThere => "excuse them there too, or its grade still counts",
             Note::Shared(note) => match note {
                 OfRun::LaterCommit
                 | OfRun::OtherZero
                 | OfRun::OtherGrade
                 | OfRun::Unused(Kind::UnknownGrade) => advice(note)?,
-                OfRun::Nothing => {
-                    "the 0 is exported once late work would earn nothing, or with `score` in --exceptions"
-                }
+                OfRun::Nothing => ZERO_MISSING,
                 OfRun::TimeUnknown => "rerun `grade run` with --times, or remove `due`",
                 OfRun::Disputed => {
                     "check `due`, set `extra_days` in --exceptions, or pass --trust-policy"

@@ -2,13 +2,18 @@
 //! because autograder packages include `grade.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::Path;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
+use labbase::shell::quoted;
 use serde::Deserialize;
 
-use crate::files::{lenient, text};
+use crate::files::{ledger, lenient, replace_text, text};
 use crate::policy::course::{Course, MOST_SLIP_DAYS};
+
+/// The stamp in a term's output folder that holds the path of the exceptions that the term last had.
+const STAMP: &str = "exceptions";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -34,9 +39,36 @@ pub(super) struct Exception {
 }
 
 impl Exceptions {
-    pub(super) fn find(file: Option<&Path>, course: &Course) -> Result<Exceptions> {
-        let Some(file) = file else { return Ok(Exceptions::default()) };
+    /// Reads `file`. Without one, fails if the term in `out` has exceptions, since staff may have forgotten the option.
+    pub(super) fn find(
+        file: Option<&Path>,
+        out: Option<&Path>,
+        course: &Course,
+    ) -> Result<Exceptions> {
+        let Some(file) = file else {
+            let stamp = out.map(|out| out.join(ledger::STAMPS).join(STAMP));
+            if let Some(last) = stamp.and_then(|stamp| fs::read_to_string(stamp).ok()) {
+                bail!(
+                    "the term in --out has exceptions: pass --exceptions {last} again, or an empty \
+                     file to end them"
+                );
+            }
+            return Ok(Exceptions::default());
+        };
         Exceptions::parse(&text::read(file)?, course).with_context(|| file.display().to_string())
+    }
+
+    /// Records the file that has the exceptions of the term in `out`, or that it has none.
+    pub(super) fn remember(file: Option<&Path>, out: &Path) -> Result<()> {
+        let (folder, stamp) = (out.join(ledger::STAMPS), out.join(ledger::STAMPS).join(STAMP));
+        match file {
+            Some(file) => {
+                fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
+                replace_text(&stamp, &quoted(&file.to_string_lossy()))
+            }
+            None if stamp.exists() => Ok(fs::remove_file(stamp)?),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn parse(text: &str, course: &Course) -> Result<Exceptions> {

@@ -100,9 +100,8 @@ pub(super) fn assign(
             }
             sheet.choose(options.choices.within(&assignment.name))?;
             // A grading run that was not made for an assignment may have exported its own scores.
-            sheet.recall(&folder.join(&sheet.file))?;
-            sheet.inherited = sheet.settled.clone();
-            out.map_or(Ok(()), |out| sheet.recall(&out.join(export_name(assignment, sheet))))?;
+            let file = out.map(|out| out.join(export_name(assignment, sheet)));
+            sheet.recall(file.as_deref(), Some(&folder.join(&sheet.file)))?;
             graded.roster_error = sheet.refresh(&tables, &options.roster, &mut graded.book).err();
         }
         if let Some(other) = found.insert(&assignment.name, graded) {

@@ -59,7 +59,6 @@ fn class(folder: &Path, settings: &Settings, labs: &Labs, accepts: bool) -> Resu
     inputs.tables.accept_suggestions |= accepts;
     let labs = labs.clone().with(&settings.grading.choice)?.and_named_by(&settings.grading.tests);
     let class = Class::find(&inputs.paths, &inputs.tables, Layout::Class, &labs)?;
-    let is_same = [&class.inputs.checksum, &class.whole_checksum].contains(&&inputs.checksum);
-    ensure!(is_same, "the submissions or tables have changed");
+    ensure!(class.inputs.checksum == inputs.checksum, "the submissions or tables have changed");
     Ok(class)
 }

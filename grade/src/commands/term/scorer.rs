@@ -12,9 +12,10 @@ use crate::class::deadlines::{Deadlines, Lateness};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Row};
 use crate::class::note::Note as OfRun;
+use crate::class::rule::{Basis, Verdict};
 use crate::class::sheet::Sheet;
 use crate::class::unused::Kind;
-use crate::outputs::overview::remedy;
+use crate::outputs::overview::{remedies, stale_time};
 use crate::policy::course::Assignment;
 use crate::policy::late::{Counts, Late};
 
@@ -265,27 +266,35 @@ impl<'a> Scorer<'a> {
         }
         for note in &entry.notes {
             let Note::Shared(shared) = *note else { continue };
-            let settle = |row| Some((*note, remedy(&self.book, shared, row)?));
-            entry.remedies.extend(self.grading.members[member].rows.iter().filter_map(settle));
+            for row in &self.grading.members[member].rows {
+                let options = remedies(shared, row).into_iter().map(|remedy| remedy.for_run());
+                let lines = options.chain(stale_time(&self.book, shared, row).map(str::to_owned));
+                entry.remedies.extend(lines.map(|line| (*note, line)));
+            }
         }
-        self.compare(member, entry);
+        self.judge(member, entry);
     }
 
-    /// Withholds a score that conflicts with the platform's grade, or applies the staff's choice.
-    fn compare(&self, member: &str, entry: &mut Entry) {
-        let is_absent = entry.notes.contains(&OfRun::Nothing.into());
-        let sheet = self.grading.sheet.as_ref().zip(entry.score);
-        let conflict =
-            sheet.and_then(|(it, score)| it.conflict(self.book.total(), member, score, is_absent));
-        let Some(conflict) = conflict else { return };
-        let (note, name) = (conflict.note().into(), format!("{}={member}", self.assignment.name));
-        entry.score = conflict.points;
-        entry.member = (conflict.keeps == Some(false)).then(|| member.to_owned());
-        entry.notes.insert(note);
-        entry.remedies.extend(
-            (conflict.note() == OfRun::OtherGrade).then(|| (note, conflict.describe(&name))),
-        );
-        entry.conflict = Some((member.to_owned(), conflict));
+    /// Decides whether the score is exported. Withholds one that conflicts with the platform's grade.
+    fn judge(&self, member: &str, entry: &mut Entry) {
+        let basis = match (entry.notes.contains(&OfRun::Nothing.into()), &entry.member) {
+            (false, _) => Basis::Work,
+            (true, Some(_)) => Basis::Missed,
+            (true, None) => Basis::Awaited,
+        };
+        let both = self.grading.sheet.as_ref().zip(entry.score);
+        let verdict =
+            both.and_then(|(it, score)| it.judge(self.book.total(), member, score, basis));
+        let Some(verdict) = verdict else { return };
+        let is_exported = verdict.is_exported() && !entry.notes.contains(&Note::ExcuseStays);
+        entry.member = is_exported.then(|| member.to_owned());
+        if let Some(conflict) = verdict.conflict() {
+            entry.score = conflict.points;
+            entry.notes.insert(conflict.note().into());
+        } else if verdict == Verdict::Unlisted && self.grading.obstacle().is_none() {
+            entry.notes.insert(Note::Unlisted);
+        }
+        entry.verdict = Some((member.to_owned(), verdict));
     }
 
     /// Returns `true` if the platform has a grade for the student, and does not excuse them.

@@ -8,8 +8,10 @@ use super::Term;
 use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
+use crate::class::conflict::Choices;
 use crate::class::grade::rounded;
 use crate::class::note::Note as OfRun;
+use crate::class::rule::Verdict;
 use crate::class::sheet::{CAPPED, Export, ZEROS};
 use crate::policy::course::Assignment;
 use crate::policy::time::Time;
@@ -17,12 +19,20 @@ use crate::policy::time::Time;
 /// The maximum number of students that the summary names in one list. The rest can be found in `term.csv`.
 const NAMED: usize = 3;
 
+/// The students who have one note, and the lines that say what to do for each.
+#[derive(Default)]
+struct Cases {
+    students: Vec<String>,
+    remedies: Vec<String>,
+}
+
 impl Term {
-    pub(super) fn summary(&self) -> Result<String, fmt::Error> {
+    /// `command` is the command line, which the summary repeats with each choice that is open.
+    pub(super) fn summary(&self, command: &str) -> Result<String, fmt::Error> {
         let mut text = String::new();
         self.assignments(&mut text)?;
         self.totals(&mut text)?;
-        self.attention(&mut text)?;
+        self.attention(&mut text, command)?;
         Ok(text)
     }
 
@@ -65,29 +75,49 @@ impl Term {
         writeln!(text)
     }
 
-    fn attention(&self, text: &mut String) -> fmt::Result {
-        let mut lists: BTreeMap<Note, [Vec<String>; 2]> = BTreeMap::new();
-        for (n, assignment) in self.course.assignments.iter().enumerate() {
+    /// Returns the students who have each note, and what settles it for each.
+    fn cases(&self, command: &str) -> BTreeMap<Note, Cases> {
+        let mut all: BTreeMap<Note, Cases> = BTreeMap::new();
+        for (n, Assignment { name, .. }) in self.course.assignments.iter().enumerate() {
             for account in &self.accounts {
-                let Entry { notes, remedies, score, conflict, .. } = &account.entries[n];
-                let who = format!("{} in {}", account.student, assignment.name);
+                let Entry { notes, remedies, score, verdict, .. } = &account.entries[n];
+                let who = format!("{} in {name}", account.student);
                 // A student who awaits a choice of grades is listed only for that.
-                let open = conflict.as_ref().filter(|_| score.is_none()).map(|it| it.1.note());
-                for note in notes.iter().filter(|note| open.is_none_or(|it| **note == it.into())) {
-                    lists.entry(*note).or_default()[0].push(who.clone());
+                if let (Some((member, Verdict::Conflict(conflict))), None) = (verdict, score) {
+                    let cases = all.entry(conflict.note().into()).or_default();
+                    if conflict.note() == OfRun::OtherGrade {
+                        cases.remedies.push(format!("{who}: {}", conflict.values()));
+                        let options = conflict.remedies(&format!("{name}={member}"));
+                        cases
+                            .remedies
+                            .extend(options.iter().map(|it| format!("  {}", it.after(command))));
+                    }
+                    cases.students.push(who);
+                    continue;
+                }
+                for note in notes {
+                    all.entry(*note).or_default().students.push(who.clone());
                 }
                 for (note, remedy) in remedies {
-                    lists.entry(*note).or_default()[1].push(format!("{who}: {remedy}"));
+                    all.entry(*note).or_default().remedies.push(format!("{who}: {remedy}"));
                 }
             }
         }
+        if let Some(zeros) = all.get_mut(&OfRun::OtherZero.into()) {
+            zeros.remedies.push(Choices::for_zeros().after(command));
+        }
+        all
+    }
+
+    fn attention(&self, text: &mut String, command: &str) -> fmt::Result {
         let nothing = Note::Shared(OfRun::Nothing);
-        let lacks_zero =
-            self.accounts.iter().flat_map(|it| &it.entries).any(|it| {
-                it.notes.contains(&nothing) && it.member.is_none() && it.conflict.is_none()
-            });
-        for (note, [who, remedies]) in lists {
-            writeln!(text, "{} ({}): {}", note.text(), who.len(), first_names(&who))?;
+        let mut entries = self.accounts.iter().flat_map(|it| &it.entries);
+        let lacks_zero = entries.any(|it| matches!(it.verdict, Some((_, Verdict::NoZero))));
+        for (note, Cases { students, remedies }) in self.cases(command) {
+            // Staff must check every name before they pass an option that covers them all.
+            let is_whole = note == OfRun::OtherZero.into() || note == nothing && lacks_zero;
+            let names = if is_whole { students.join("; ") } else { first_names(&students) };
+            writeln!(text, "{} ({}): {names}", note.text(), students.len())?;
             let advice = note.remedy().filter(|_| note != nothing || lacks_zero);
             for remedy in advice.into_iter().chain(remedies.iter().map(String::as_str)) {
                 writeln!(text, "  {remedy}")?;

@@ -139,7 +139,7 @@ fn the_summary_of_a_large_class_fits_on_a_screen() {
     let kinds = ["?@0", "50@?", "+0", "50@9", "100@0"].iter().cycle();
     let class = (0..200).zip(kinds).map(|(n, kind)| format!("s{n}x {kind}"));
     let class = class.collect::<Vec<_>>().join(", ");
-    let summary = try_term(COURSE, [&class; 3], "").unwrap().summary().unwrap();
+    let summary = try_term(COURSE, [&class; 3], "").unwrap().summary("grade term").unwrap();
     assert!(summary.contains("120 of 200 students have a total"), "{summary}");
     assert!(summary.contains("time unknown (120): "), "{summary}");
     assert!(summary.lines().count() < 20 && summary.lines().all(|line| line.len() <= 100));
@@ -161,9 +161,9 @@ fn a_platforms_mark_replaces_a_missing_time_only_for_work_that_is_not_late() {
 #[test]
 fn a_deadline_that_differs_from_the_grading_runs_is_noted() {
     let mut term = try_term(COURSE, ["ada 50@0", "-", "-"], "").unwrap();
-    assert!(!term.summary().unwrap().contains("deadline"));
+    assert!(!term.summary("grade term").unwrap().contains("deadline"));
     term.course.assignments[0].due = term.course.assignments[1].due;
-    let summary = term.summary().unwrap();
+    let summary = term.summary("grade term").unwrap();
     assert!(
         summary.contains("one: the policy's deadline (2026-11-01T12:00:00Z) differs"),
         "{summary}"
@@ -174,7 +174,7 @@ fn a_deadline_that_differs_from_the_grading_runs_is_noted() {
 #[test]
 fn a_mistake_in_the_exceptions_is_named() {
     for (exceptions, said) in [
-        ("students.eve.dropped = true", "[students.\"eve\"]: no student has this name"),
+        ("students.eve.extra_slip_days = 1", "[students.\"eve\"]: no student has this name"),
         ("students.ada.slip_days = 1", "unknown field `slip_days`"),
         ("ada.dropped = true", "unknown field `ada`"),
         ("students.ada.excused = ['four']", "unknown assignment `four`"),
