@@ -1,6 +1,6 @@
 //! The notes that explain a score to staff, in `students.csv`, the summary and the overview page.
 
-use super::unused::Kind;
+use super::tables::unused::Kind;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Note {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 
-use super::platforms::Platform;
+use super::download::platforms::Platform;
 use crate::files::workspace::resolved;
 use crate::policy::time::{ORDERS, Order, Time, Written, Zone};
 

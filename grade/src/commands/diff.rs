@@ -7,9 +7,9 @@ use std::process::ExitCode;
 use anyhow::Result;
 
 use super::run::settings::Settings;
-use crate::class::deadlines::{Claim, Mark};
 use crate::class::grade::rounded;
 use crate::class::gradebook::Gradebook;
+use crate::class::lateness::deadlines::{Claim, Mark};
 use crate::print::print;
 
 /// Show the differences between two grading runs.

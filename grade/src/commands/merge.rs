@@ -7,9 +7,9 @@ use anyhow::{Context as _, Result, ensure};
 use labstudent::commands::merge;
 pub use labstudent::commands::merge::Options;
 
-use crate::class::folders;
 use crate::class::gradebook::Gradebook;
-use crate::class::history::History;
+use crate::class::matching::folders;
+use crate::class::matching::history::History;
 use crate::class::reserved::MATCHES;
 use crate::files::ledger::Ledger;
 use crate::files::{read_json, replace_text, scratch, workspace};

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::details::AllDetails;
 use crate::class::gradebook::{Gradebook, StudentScore};
 use crate::class::note::Note;
-use crate::class::spreadsheet::{harmless, number, text, writer};
+use crate::class::tables::spreadsheet::{harmless, number, text, writer};
 
 /// Formats `grades.csv`, which has a line for each submission, with its points before any late penalty.
 pub fn submissions(book: &Gradebook) -> Result<String> {

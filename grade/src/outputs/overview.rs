@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use labbase::shell::quoted;
 
 use super::details::{AllDetails, Details};
-use crate::class::conflict::Conflict;
+use crate::class::export::conflict::Conflict;
+use crate::class::export::rule::Verdict;
+use crate::class::export::sheet::CAPPED;
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Marks, Row, StudentScore};
 use crate::class::note::{Note, Remedy};
-use crate::class::rule::Verdict;
-use crate::class::sheet::CAPPED;
-use crate::class::unused::{Fact, Kind};
+use crate::class::tables::unused::{Fact, Kind};
 
 /// The minimum number of submissions that a test must have run on before it can be flagged as "nearly all fail".
 const MANY: usize = 5;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::overview::{Concern, Overview, Rate, step};
+use crate::class::export::rule::Verdict;
+use crate::class::export::sheet::{LATE_POLICY, ZERO_MISSING, ZEROS};
 use crate::class::grade::rounded;
-use crate::class::rule::Verdict;
-use crate::class::sheet::{LATE_POLICY, ZERO_MISSING, ZEROS};
 
 /// The number of terminal lines that the brief summary may use. This leaves one line for the prompt, and one for a
 /// blank line above the summary.

@@ -1,9 +1,9 @@
 //! Decides whether a score is final. A score that rests on a guess is withheld, from every export too.
 
 use super::{Gradebook, Marks, Row};
-use crate::class::deadlines::Lateness;
+use crate::class::lateness::deadlines::Lateness;
 use crate::class::note::Note;
-use crate::class::unused::Kind;
+use crate::class::tables::unused::Kind;
 use crate::policy::late::Counts;
 
 impl Gradebook {

@@ -2,7 +2,7 @@
 
 use super::tables::{class, in_utc};
 use super::*;
-use crate::class::unused::Unused;
+use crate::class::tables::unused::Unused;
 use crate::policy::late::Clock;
 
 const POLICY: &str = "seeds = 1\n[late]\ndue = '2026-11-25 23:59 UTC'\npercent_per_day = 10";

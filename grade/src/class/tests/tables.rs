@@ -1,6 +1,7 @@
 //! Tests for reading realistic rosters and tables of submission times, and for exporting scores.
 
 use super::*;
+use crate::class::tables::people;
 use crate::policy::time::{Order, Zone};
 
 const CANVAS: [&str; 2] = ["brandtzoë_11_901_lab.zip", "ruizomar_LATE_12_902_lab.zip"];
@@ -319,7 +320,7 @@ fn a_huge_table_is_refused_in_a_few_words() {
 
 #[test]
 fn the_manual_lists_every_accepted_header() {
-    use super::columns::Column::{Credit, Date, ExtraDays, Submission, Time};
+    use crate::class::tables::columns::Column::{Credit, Date, ExtraDays, Submission, Time};
     let listed: Vec<_> =
         include_str!("../../../CLASS.md").split('`').map(crate::files::text::key).collect();
     let others = [ExtraDays, Submission, Time, Date, Credit];

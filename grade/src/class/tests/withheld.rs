@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::rule::{Basis, Verdict};
-use super::sheet::{Sheet, Total};
 use super::tables::class;
 use super::*;
+use crate::class::export::rule::{Basis, Verdict};
+use crate::class::export::sheet::{self, Sheet, Total};
 use crate::files::ledger;
 
 const LATE: &str = "[late]\ndue = '2026-11-10T00:00:00Z'\npercent_per_day = 10";

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::class::export::rule::Verdict;
+use crate::class::export::sheet::ZERO_MISSING;
 use crate::class::note::Note as OfRun;
-use crate::class::rule::Verdict;
-use crate::class::sheet::ZERO_MISSING;
-use crate::class::unused::Kind;
+use crate::class::tables::unused::Kind;
 use crate::outputs::overview::advice;
 
 /// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.

@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::stored_names::infer;
 use super::{Options, matches};
+use crate::class::export::sheet::Sheet;
 use crate::class::gradebook::{Gradebook, Marks, Row};
-use crate::class::identity::Identity;
+use crate::class::matching::identity::Identity;
 use crate::class::reserved::GRADEBOOK;
-use crate::class::sheet::Sheet;
 use crate::commands::run::settings::Settings;
 use crate::files::read_json;
 use crate::files::workspace::resolved;

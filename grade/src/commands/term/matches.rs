@@ -7,10 +7,10 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::class::decisions::{Decisions, gist};
-use crate::class::folders::is_folder_of;
 use crate::class::gradebook::{Gradebook, Row};
-use crate::class::guesses::Guesses;
+use crate::class::matching::decisions::{Decisions, gist};
+use crate::class::matching::folders::is_folder_of;
+use crate::class::matching::guesses::Guesses;
 use crate::class::{Class, Layout};
 use crate::commands::run::settings::Settings;
 use crate::labs::Labs;

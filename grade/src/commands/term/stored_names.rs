@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::class::export::sheet::{self, Sheet};
 use crate::class::gradebook::Gradebook;
-use crate::class::identity::Identity;
-use crate::class::sheet::{self, Sheet};
+use crate::class::matching::identity::Identity;
 
 /// Infers a student's identity if the grading run did not store one. Uses the student's name and their row in the
 /// Canvas or Moodle score export.

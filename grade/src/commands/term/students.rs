@@ -10,8 +10,8 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 use super::exceptions::{Exception, Exceptions, header};
 use super::gradings::Graded;
-use crate::class::identity::Identity;
-use crate::class::people::letters;
+use crate::class::matching::identity::Identity;
+use crate::class::tables::people::letters;
 use crate::files::text;
 use crate::maps::grouped;
 use crate::policy::course::Course;

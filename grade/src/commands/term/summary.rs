@@ -8,11 +8,11 @@ use super::Term;
 use super::account::Account;
 use super::entry::{Entry, Note};
 use super::gradings::Graded;
-use crate::class::conflict::Choices;
+use crate::class::export::conflict::Choices;
+use crate::class::export::rule::Verdict;
+use crate::class::export::sheet::{CAPPED, Export, ZEROS};
 use crate::class::grade::rounded;
 use crate::class::note::Note as OfRun;
-use crate::class::rule::Verdict;
-use crate::class::sheet::{CAPPED, Export, ZEROS};
 use crate::policy::course::Assignment;
 use crate::policy::time::Time;
 

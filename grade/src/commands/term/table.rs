@@ -6,8 +6,8 @@ use super::Term;
 use super::account::Account;
 use super::entry::Entry;
 use super::gradings::{Graded, export_name};
-use crate::class::sheet::{Export, Sheet, Total};
-use crate::class::spreadsheet::{self, harmless, number};
+use crate::class::export::sheet::{Export, Sheet, Total};
+use crate::class::tables::spreadsheet::{self, harmless, number};
 
 const COLUMNS: [&str; 7] =
     ["student", "id", "total", "max_total", "percent", "slip_days_used", "slip_days_left"];

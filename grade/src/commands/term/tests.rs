@@ -10,9 +10,9 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::*;
-use crate::class::deadlines::{Claim, Mark};
 use crate::class::gradebook::{Gradebook, Marks, Row};
-use crate::class::identity::Identity;
+use crate::class::lateness::deadlines::{Claim, Mark};
+use crate::class::matching::identity::Identity;
 use crate::commands::run::settings::Settings;
 use crate::fixtures::about;
 use crate::policy::late::Late;

@@ -9,7 +9,7 @@ use labrecord::About;
 use super::{Page, feedback, link};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, StudentScore};
-use crate::class::spreadsheet::number;
+use crate::class::tables::spreadsheet::number;
 use crate::files::text;
 use crate::maps::grouped;
 use crate::outputs::html::escaped;
