@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 
-use super::platforms::Platform;
+use super::download::platforms::Platform;
 use crate::files::workspace::resolved;
 use crate::policy::time::{ORDERS, Order, Time, Written, Zone};
 
@@ -59,6 +59,10 @@ pub(crate) struct Tables {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) earlier: Option<PathBuf>,
+    /// The output folder of the run that this one regrades.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) regraded: Option<PathBuf>,
 }
 
 fn encoding(label: &str) -> Result<&'static Encoding> {

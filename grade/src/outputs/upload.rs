@@ -8,10 +8,10 @@ use anyhow::Result;
 use super::overview::Overview;
 use super::results::GRADE;
 use super::{FEEDBACK, REPORT, report};
-use crate::class::folders;
+use crate::class::download::recipient::{CANVAS, MOODLE, Recipient};
 use crate::class::gradebook::{Gradebook, Row, StudentScore};
-use crate::class::recipient::{CANVAS, MOODLE, Recipient};
-use crate::class::unused::Kind;
+use crate::class::matching::folders;
+use crate::class::tables::unused::Kind;
 use crate::files::ledger::Ledger;
 use crate::files::text::{counted, key};
 use crate::files::{Files, archive, read_json, workspace};
@@ -129,7 +129,8 @@ fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Ro
                 eprintln!("warning: {} is not in the zip, since others may see it", path.display());
                 files.remove(&name);
                 if name == REPORT {
-                    let plain = report::text(&read_json(&folder(row).join(GRADE))?, "")?;
+                    let plain =
+                        report::text(&read_json(&folder(row).join(GRADE))?, "", ledger.folder())?;
                     files.insert(name, plain.into_bytes());
                 }
             }

@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::stored_names::infer;
 use super::{Options, matches};
+use crate::class::export::sheet::Sheet;
 use crate::class::gradebook::{Gradebook, Marks, Row};
-use crate::class::identity::Identity;
+use crate::class::matching::identity::Identity;
 use crate::class::reserved::GRADEBOOK;
-use crate::class::sheet::Sheet;
 use crate::commands::run::settings::Settings;
 use crate::files::read_json;
 use crate::files::workspace::resolved;
@@ -100,9 +100,8 @@ pub(super) fn assign(
             }
             sheet.choose(options.choices.within(&assignment.name))?;
             // A grading run that was not made for an assignment may have exported its own scores.
-            sheet.recall(&folder.join(&sheet.file))?;
-            sheet.inherited = sheet.settled.clone();
-            out.map_or(Ok(()), |out| sheet.recall(&out.join(export_name(assignment, sheet))))?;
+            let file = out.map(|out| out.join(export_name(assignment, sheet)));
+            sheet.recall(file.as_deref(), Some(&folder.join(&sheet.file)))?;
             graded.roster_error = sheet.refresh(&tables, &options.roster, &mut graded.book).err();
         }
         if let Some(other) = found.insert(&assignment.name, graded) {
