@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::thread;
 
+use labrecord::shell;
 use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::variables::is_set;
 use labsupervisor::worker;
@@ -116,7 +117,8 @@ pub(crate) fn work(tests: &[&TestFn]) -> Result<ExitCode> {
 fn work_while_clean(mut assigned: String) -> Result<ExitCode> {
     loop {
         let (name, variable) = assigned.split_once(' ').unwrap_or((&assigned, ""));
-        variable.clone_into(&mut arguments::ASSIGNED.lock());
+        *arguments::ASSIGNED.lock() =
+            shell::variable(variable).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let test = inventory::iter::<TestFn>().find(|test| test.name() == name);
         if !test.ok_or_else(|| format!("there is no test `{name}`"))?.call() {
             return Ok(ExitCode::from(FAILED));

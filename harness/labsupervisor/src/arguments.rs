@@ -78,15 +78,16 @@ pub fn words() -> Vec<String> {
     env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect()
 }
 
-/// A variable that applies only to a reused worker's current test, as `NAME=value`. Empty if there is none.
-pub static ASSIGNED: parking_lot::Mutex<String> = parking_lot::Mutex::new(String::new());
+/// The name and value of a variable that applies only to a reused worker's current test.
+pub static ASSIGNED: parking_lot::Mutex<Option<(String, String)>> = parking_lot::Mutex::new(None);
 
 /// Returns the `LAB_` variables passed as arguments to this process, without parsing the other arguments. The
 /// [`ASSIGNED`] one is last.
 pub fn variables() -> Vec<(String, String)> {
-    let words = [words(), vec![ASSIGNED.lock().clone()]].concat();
+    let words = words();
     let variables = words.iter().filter_map(|word| shell::variable(word));
-    variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    let passed = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    passed.chain(ASSIGNED.lock().clone()).collect()
 }
 
 impl Arguments {
