@@ -193,7 +193,7 @@ fn output(outcome: &Outcome, arguments: &Arguments) -> String {
     if outcome.status != Status::Failed && !arguments.has("show-output") {
         return String::new();
     }
-    let parts = outcome.failed.as_ref().map(|failed| report::of(failed, None));
+    let parts = outcome.failed.as_ref().map(report::of);
     let report = parts.map(|parts| parts.evidence + &parts.conclusion);
     outcome.printed.clone() + &report.unwrap_or_default()
 }

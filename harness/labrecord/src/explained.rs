@@ -1,7 +1,7 @@
-//! Renders a failure report. The terminal, libtest, sweeps and the grader all use this rendering.
+//! Renders the whole report of a failure, for pipes, files, libtest, sweeps and the grader. `short` abridges it for a
+//! terminal.
 //!
-//! A report has two parts: the evidence and the conclusion. The conclusion is printed last, so that it is still on
-//! screen when the output ends.
+//! A report has two parts: the evidence and the conclusion. The conclusion is printed last.
 
 use std::fmt;
 
@@ -14,14 +14,6 @@ use crate::{SHRINK_MORE, advice, shell, stored};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
 
-const MORE: &str = "... (see `more` above)";
-
-/// This many of an operation's last steps always stay in the conclusion.
-const LAST_STEPS: usize = 2;
-
-/// `observed` is not cut below this many lines to make room for steps.
-const OBSERVED: usize = 7;
-
 /// Options for rendering a report, including details that the run's record does not contain.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RenderOptions<'a> {
@@ -29,9 +21,6 @@ pub struct RenderOptions<'a> {
     pub place: Option<&'a str>,
     /// The command that reproduces the shrunk run.
     pub replay: Option<&'a str>,
-    /// The maximum number of rows in the conclusion, or `None` for no limit. Text that does not fit moves to the
-    /// evidence.
-    pub rows: Option<usize>,
 }
 
 /// A report in plain text. Each line ends with a line break.
@@ -60,38 +49,26 @@ impl RunRecord {
         let Some(report) = &self.report else {
             return Rendered { evidence: text(&evidence), conclusion: String::new() };
         };
-        let mut rows = options.rows.unwrap_or(usize::MAX);
         let mut conclusion = Conclusion::of(self, report, options.replay);
-        let mut happened = lines(self.happened.as_deref());
+        let mut happened = Vec::from_iter(events("happened", self.happened.as_deref()));
 
         // If the run reached a `todo!`, the report needs no evidence or rerun command. The hint lists the code that
-        // the student must write, so the hint takes priority when space is short.
+        // the student must write.
         if self.is_unwritten() {
             evidence.clear();
             happened.clear();
             conclusion.report.rerun.clear();
-            if conclusion.height() > rows {
-                conclusion.report.expected.clear();
-                conclusion.report.observed.clear();
-            }
-            rows = usize::MAX;
         }
         if !self.part.is_empty() {
             evidence.extend(notation(&(text(&evidence) + &text(&happened) + &conclusion.text())));
         }
-        evidence.extend(conclusion.fit(rows, &happened));
+        // The events come last, so that the latest ones are next to the conclusion.
+        evidence.extend(happened);
         Rendered { evidence: text(&evidence), conclusion: conclusion.text() }
     }
 
-    fn evidence(&self, RenderOptions { place, replay, .. }: RenderOptions<'_>) -> Vec<String> {
-        let mut lines = Vec::new();
-        if let Some(place) = place {
-            // The problem matchers in `.vscode/tasks.json` read this line.
-            lines.push(labelled_line(
-                "test",
-                &format!("{place}: the code of this test begins here"),
-            ));
-        }
+    fn evidence(&self, RenderOptions { place, replay }: RenderOptions<'_>) -> Vec<String> {
+        let mut lines = Vec::from_iter(place.map(test_line));
         lines.extend(self.environment.iter().map(|setup| labelled_line("setup", setup)));
         if let Some((shrunk, report)) = self.shrunk.as_ref().zip(self.report.as_ref()) {
             // The report normally describes the shrunk run, and so has the same `observed` text as `shrunk`. If
@@ -124,18 +101,8 @@ impl RunRecord {
         if self.report.is_none() {
             return Vec::new();
         }
-        let mut warnings = Vec::new();
-        for warning in &self.warnings {
-            match warning.strip_prefix(SHOWN_BY_VIEW) {
-                // Omit a warning about `view()` if the report already names an earlier violation. The timeline analysis
-                // has seen the same `view()` results, and has picked the violation that explains the failure.
-                Some(_) if self.earlier.is_some() => {}
-                // Replace the `SHOWN_BY_VIEW` prefix, which says that the violation costs no points. This run failed,
-                // and the violation may be the reason.
-                Some(what) => warnings.push(format!("view() shows: {what}")),
-                None => warnings.push(warning.clone()),
-            }
-        }
+        let mut warnings: Vec<_> =
+            self.warnings.iter().filter_map(|warning| self.worded(warning)).collect();
         // Warn about high CPU use in a graded test, except in two cases. If the run was shrunk, the CPU time belongs to
         // the original run. If the run ended abnormally, the CPU time says nothing about the servers.
         let early = [Verdict::Panic, Verdict::Deadlock, Verdict::Stuck, Verdict::Tester];
@@ -143,6 +110,19 @@ impl RunRecord {
             warnings.extend(effort_line(self.cpu));
         }
         warnings.iter().map(|warning| labelled_line("warning", warning)).collect()
+    }
+
+    /// Returns a warning as a failure's report words it, or `None` if the report leaves it out.
+    pub(crate) fn worded(&self, warning: &str) -> Option<String> {
+        match warning.strip_prefix(SHOWN_BY_VIEW) {
+            // Omit a warning about `view()` if the report already names an earlier violation. The timeline analysis
+            // has seen the same `view()` results, and has picked the violation that explains the failure.
+            Some(_) if self.earlier.is_some() => None,
+            // Replace the `SHOWN_BY_VIEW` prefix, which says that the violation costs no points. This run failed,
+            // and the violation may be the reason.
+            Some(what) => Some(format!("view() shows: {what}")),
+            None => Some(warning.to_owned()),
+        }
     }
 }
 
@@ -152,14 +132,13 @@ impl fmt::Display for Report {
     }
 }
 
-/// The final section of a report. All fields except `report` and `progress` are already formatted.
+/// The final section of a report. All fields except `report` are already formatted.
 #[derive(Default)]
 struct Conclusion {
     preface: Vec<String>,
     report: Report,
     earlier: Option<String>,
     progress: Vec<String>,
-    routine_steps: Vec<usize>,
     advice: Option<String>,
     replay: Option<String>,
 }
@@ -171,10 +150,7 @@ impl Conclusion {
 
     fn of(record: &RunRecord, report: &Report, replay: Option<&str>) -> Conclusion {
         let mut conclusion = Conclusion::new(report.clone());
-        if let Some(DoesNotRepeat { advice, compare }) = &record.does_not_repeat {
-            let warning = wrap(&format!("this failure does not repeat: {advice}"), 4);
-            conclusion.preface = vec![warning, command_line("compare", compare)];
-        }
+        conclusion.preface.extend(record.does_not_repeat.iter().flat_map(preface));
         if let Some(earlier) = &record.earlier {
             conclusion.earlier = Some(labelled_line("earlier", &earlier.to_string()));
             // The record's hint includes its evidence, which a report would then show twice.
@@ -185,8 +161,7 @@ impl Conclusion {
             // A record from a file has no findings, only the text of its hint.
             conclusion.report.hint = stored::without_quotation(&hint, &earlier.text);
         }
-        conclusion.progress = lines(record.details.progress.as_deref());
-        conclusion.routine_steps.clone_from(&record.details.routine_steps);
+        conclusion.progress = events("progress", record.details.progress.as_deref()).collect();
         conclusion.advice = advice::of(record).map(|advice| labelled_line("advice", &advice));
         conclusion.replay = replay.map(|replay| command_line("replay", replay));
         conclusion
@@ -203,82 +178,28 @@ impl Conclusion {
         // location, and the problem matcher in `.vscode/tasks.json` expects them on adjacent lines.
         lines.extend(field("hint", hint));
         lines.extend(self.earlier.clone());
-        lines.extend(events("progress", &self.progress));
+        lines.extend(self.progress.clone());
         lines.extend(self.advice.clone());
         lines.extend(self.replay.clone());
         lines.extend((!rerun.is_empty()).then(|| command_line("rerun", rerun)));
         text(&lines)
     }
-
-    fn height(&self) -> usize {
-        self.text().lines().count()
-    }
-
-    /// Removes lines, least important first, to fit the conclusion into `rows` rows. Returns the displaced text, which
-    /// should be printed above the conclusion, together with the events that `happened`.
-    fn fit(&mut self, rows: usize, happened: &[String]) -> Vec<String> {
-        let mut overflow = Vec::new();
-        if self.height() > rows {
-            overflow.extend(self.replay.take());
-        }
-        if self.height() > rows && !self.progress.is_empty() {
-            overflow.extend(self.advice.take());
-        }
-        let spare =
-            labelled_line("", &self.report.observed).lines().count().saturating_sub(OBSERVED);
-        let mut steps = self.progress.clone();
-        while self.height().saturating_sub(spare) > rows && self.progress.len() > LAST_STEPS {
-            let routine = self.routine_steps.pop().filter(|n| *n < self.progress.len());
-            self.progress.remove(routine.unwrap_or(0));
-        }
-        steps.retain(|step| !self.progress.contains(step));
-        overflow.extend(self.shorten(rows, |report| &mut report.observed));
-        overflow.extend(self.shorten(rows, |report| &mut report.expected));
-        overflow.extend(self.shorten(rows, |report| &mut report.hint));
-        if self.height() > rows {
-            overflow.extend(self.advice.take());
-        }
-        // The events come last, so that the latest ones are on the screen too.
-        overflow.extend(events("happened", &in_order(happened, &steps)));
-        overflow
-    }
-
-    /// Cuts off the end of a field, and returns it. Returns `None` if that is unnecessary or would save nothing.
-    fn shorten(&mut self, rows: usize, field: fn(&mut Report) -> &mut String) -> Option<String> {
-        const LEAST: usize = 2;
-        let excess = self.height().saturating_sub(rows);
-        let wrapped = labelled_line("", field(&mut self.report));
-        let lines: Vec<&str> = wrapped.lines().map(str::trim_start).collect();
-        if excess == 0 || lines.len() <= LEAST + 1 {
-            return None;
-        }
-        let (kept, rest) = lines.split_at(lines.len().saturating_sub(excess + 1).max(LEAST));
-        *field(&mut self.report) = [kept, &[MORE]].concat().join("\n");
-        Some(labelled_line("more", &rest.join("\n")))
-    }
 }
 
-fn lines(text: Option<&str>) -> Vec<String> {
-    text.unwrap_or_default().lines().map(String::from).collect()
+/// Returns the line that says where a test begins. The problem matchers in `.vscode/tasks.json` read it.
+pub fn test_line(place: &str) -> String {
+    labelled_line("test", &format!("{place}: the code of this test begins here"))
 }
 
-/// Merges two lists of events, each of which begins with its time, and aligns the times.
-fn in_order(first: &[String], second: &[String]) -> Vec<String> {
-    if second.is_empty() {
-        return first.to_vec();
-    }
-    let mut all: Vec<_> = (first.iter().chain(second))
-        .map(|event| event.trim_start().split_once(' ').unwrap_or(("", event)))
-        .collect();
-    // All times have the same number of decimals.
-    all.sort_by_key(|&(time, _)| (time.len(), time));
-    let width = all.last().map_or(0, |(time, _)| time.len());
-    all.iter().map(|(time, rest)| format!("{time:>width$} {rest}")).collect()
+/// Returns the warning and the command that precede the title of a failure that does not repeat.
+pub(crate) fn preface(DoesNotRepeat { advice, compare }: &DoesNotRepeat) -> [String; 2] {
+    [wrap(&format!("this failure does not repeat: {advice}"), 4), command_line("compare", compare)]
 }
 
-fn events(label: &str, events: &[String]) -> impl Iterator<Item = String> {
+fn events(label: &str, events: Option<&str>) -> impl Iterator<Item = String> {
     // Each event starts with its time, so indent continuation lines past the time column.
     let labels = [label].into_iter().chain(std::iter::repeat(""));
+    let events = events.unwrap_or_default().lines();
     labels.zip(events).map(|(label, event)| wrap(&format!("  {label:<10} {event}"), 24))
 }
 
@@ -310,48 +231,17 @@ mod tests {
     }
 
     #[test]
-    fn a_violation_is_stated_once_and_stays_on_the_last_screen() {
-        let mut record =
-            failed(&"a fact\n".repeat(40), "check votes; the run shows: S1 votes twice");
+    fn a_violation_is_stated_once() {
+        let mut record = failed("a fact", "check votes; the run shows: S1 votes twice");
         record.earlier =
             Some(EarlierViolation { virtual_seconds: 1.0, text: "S1 votes twice".into() });
         record.warnings.push(format!("{SHOWN_BY_VIEW}S1 votes twice"));
-        let Rendered { evidence, conclusion } =
-            record.render(RenderOptions { rows: Some(10), ..RenderOptions::default() });
-        assert_eq!(conclusion.lines().count(), 10);
+        let Rendered { evidence, conclusion } = record.render(RenderOptions::default());
         assert!(
             conclusion.contains("check votes\n  earlier    at 1.000 s: S1 votes"),
             "{conclusion}"
         );
         assert!(!evidence.contains("votes"), "{evidence}");
-    }
-
-    #[test]
-    fn a_small_screen_loses_routine_steps_first() {
-        let mut record = failed("a fact", "a hint");
-        record.details.progress = Some("cause\nusual\nusual\nusual\nanswer".to_owned());
-        record.details.routine_steps = vec![1, 2, 3];
-        let shown =
-            record.render(RenderOptions { rows: Some(7), ..RenderOptions::default() }).conclusion;
-        assert!(
-            shown.contains("cause") && shown.contains("answer") && !shown.contains("usual"),
-            "{shown}"
-        );
-    }
-
-    #[test]
-    fn every_line_is_printed_once_on_any_screen() {
-        let facts: Vec<_> = (0..20).map(|n| format!("{n}.000 s  fact {n}.")).collect();
-        let mut record = failed(&facts[..9].join("\n"), "a hint");
-        record.details.progress = Some(facts[9..18].join("\n"));
-        record.happened = Some(facts[18..].join("\n"));
-        for rows in 0..30 {
-            let Rendered { evidence, conclusion } =
-                record.render(RenderOptions { rows: Some(rows), ..RenderOptions::default() });
-            assert!(conclusion.starts_with("a title\n  expected"), "{conclusion}");
-            let all = evidence + &conclusion;
-            assert!(facts.iter().all(|fact| all.matches(fact).count() == 1), "{all}");
-        }
     }
 
     #[test]
@@ -366,8 +256,7 @@ mod tests {
     fn a_to_do_list_stays_below_its_title() {
         let mut record = failed("reached", &"a place\n".repeat(9));
         record.cause = Some(Cause::Unwritten { part: None });
-        let Rendered { evidence, conclusion } =
-            record.render(RenderOptions { rows: Some(10), ..RenderOptions::default() });
+        let Rendered { evidence, conclusion } = record.render(RenderOptions::default());
         assert_eq!(evidence, "");
         assert_eq!(conclusion.matches("a place").count(), 9, "{conclusion}");
     }

@@ -22,6 +22,9 @@ const MOST_LINES: usize = 8;
 /// More fields than this never fit.
 const MOST_FIELDS: usize = 40;
 
+/// The most fields in a short report.
+const KEY_FIELDS: usize = 4;
+
 const LONGEST_VALUE: usize = 40;
 
 /// Times that are closer than this count as the same, since a report shows milliseconds.
@@ -75,9 +78,18 @@ struct Held<'a> {
     has_key: bool,
 }
 
-/// Returns the text of a report's `fields` lines, or `None` if the server has no field that changes. The failure
-/// concerns the fields and the items of collections that these `keys` name.
-pub fn summary(fields: &[Field], blamed: &Stop, keys: &[String]) -> Option<String> {
+/// The text of a report's `fields` lines.
+#[derive(Debug)]
+pub struct Summary {
+    /// The text for the whole report.
+    pub whole: String,
+    /// The text for a short report, or `None` if the failure concerns no field in particular.
+    pub short: Option<String>,
+}
+
+/// Summarizes a server's fields. Returns `None` if none of them changes. The failure concerns the fields and the items
+/// of collections that these `keys` name.
+pub fn summary(fields: &[Field], blamed: &Stop, keys: &[String]) -> Option<Summary> {
     let is_shown = |field: &&Field| field.node == blamed.node && !is_hidden(&field.name);
     let own: Vec<_> = fields.iter().filter(is_shown).collect();
     // If a change may have come before or after the blamed step, go back to when the values are known.
@@ -110,7 +122,27 @@ pub fn summary(fields: &[Field], blamed: &Stop, keys: &[String]) -> Option<Strin
             shown.pop();
         }
     }
-    Some(text(&heading, &shown, held.len()))
+    let short = key_values(&held, at)
+        .map(|values| format!("of {} at {}: {values}", blamed.node, seconds(at)));
+    Some(Summary { whole: text(&heading, &shown, held.len()), short })
+}
+
+/// Lists the fields that no event can show: the service's, and the numbers that the server keeps about the peer or
+/// client that the failure concerns.
+fn key_values(held: &[Held<'_>], at: Micros) -> Option<String> {
+    let mut shown = by_importance(held, at);
+    shown.retain(|held| {
+        let is_number = held.value.trim_start_matches(char::is_alphabetic).parse::<u64>().is_ok();
+        let is_item = held.has_key && held.name.contains('[');
+        !held.is_constant && (held.name.starts_with(SERVICE) || is_item && is_number)
+    });
+    // The paper's `nextIndex` and `matchIndex` come before a design's own counters.
+    let is_index = |name: &str| ["index", "next", "match"].iter().any(|word| name.contains(word));
+    shown
+        .sort_by_key(|held| (!held.name.starts_with(SERVICE), !held.has_key, !is_index(held.name)));
+    let value = |held: &&Held<'_>| format!("{}={}", held.name, clip(held.value, LONGEST_VALUE));
+    let values: Vec<_> = shown.iter().take(KEY_FIELDS).map(value).collect();
+    (!values.is_empty()).then(|| values.join(" "))
 }
 
 /// Returns `true` if the fields include some state, and not just settings and handles.
@@ -231,7 +263,7 @@ mod tests {
     }
 
     fn at_one_second(fields: &[Field]) -> Option<String> {
-        summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 }, &[])
+        summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 }, &[]).map(|it| it.whole)
     }
 
     #[test]
@@ -278,6 +310,24 @@ mod tests {
             ["peers[1].matched", "peers[2]", "log[1].term"].map(|name| field(name, &[(0, 0, "4")]));
         let expected = "of S0 at 1.000 s, each unchanged in every sample since:\n  0.000 s  peers[1].matched=4";
         assert_eq!(at_one_second(&fields).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_short_report_has_the_fields_of_the_service_and_of_the_lagging_peer() {
+        let changing = |name, value| field(name, &[(0, 0, "0"), (500, 500, value)]);
+        let fields = [
+            changing("peers[1].match_index", "i9"),
+            changing("peers[2].match_index", "i7"),
+            changing("peers[2].last_reply", "0.5s"),
+            changing("votes", "3"),
+            changing("service.pending", "true"),
+        ];
+        let short = |fields, keys: &[String]| {
+            summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 }, keys).unwrap().short
+        };
+        let expected = "of S0 at 1.000 s: service.pending=true peers[2].match_index=i7";
+        assert_eq!(short(&fields, &["2".to_owned()]).unwrap(), expected);
+        assert_eq!(short(&fields[..4], &[]), None);
     }
 
     #[test]

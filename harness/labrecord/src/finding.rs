@@ -132,14 +132,18 @@ pub fn choose(findings: &[Finding]) -> Choice<'_> {
 impl Choice<'_> {
     /// Returns the hints, one per line, each with its evidence. The evidence of `shown` is left out.
     pub fn hint(&self, shown: Option<&Finding>) -> String {
-        let line = |found: &&Finding| {
-            if found.evidence.is_empty() || Some(*found) == shown {
-                return found.hint.clone();
+        self.hints(shown).map(|(_, text)| text).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Like [`hint`](Self::hint), but returns each hint separately.
+    pub(crate) fn hints(&self, shown: Option<&Finding>) -> impl Iterator<Item = (Source, String)> {
+        self.hints.iter().map(move |&found| {
+            if found.evidence.is_empty() || Some(found) == shown {
+                return (found.source, found.hint.clone());
             }
             let joint = if found.hint.ends_with('?') { " The" } else { "; the" };
-            format!("{}{joint} run shows: {}", found.hint, found.evidence)
-        };
-        self.hints.iter().map(line).collect::<Vec<_>>().join("\n")
+            (found.source, format!("{}{joint} run shows: {}", found.hint, found.evidence))
+        })
     }
 }
 

@@ -23,6 +23,17 @@ pub fn width() -> usize {
     CHOSEN_WIDTH.load(Relaxed)
 }
 
+/// Returns the number of terminal rows that a text takes. The terminal breaks any line that is too long.
+pub fn rows(text: &str) -> usize {
+    let columns = |character| match character {
+        '\t' => 8,
+        // Most characters from here on are East Asian, and twice as wide.
+        '\u{2e80}'.. => 2,
+        _ => 1,
+    };
+    text.lines().map(|line| line.chars().map(columns).sum::<usize>().div_ceil(width()).max(1)).sum()
+}
+
 /// Escapes control characters, which may appear in a solution's data. A terminal would interpret them, and `grep` would
 /// treat the output as binary.
 fn printable(text: &str) -> String {

@@ -37,6 +37,7 @@ mod report;
 mod risk;
 mod run_record;
 mod seed;
+mod short;
 mod shrunk;
 #[doc(hidden)]
 pub mod standing;
@@ -50,7 +51,7 @@ pub mod words;
 #[doc(hidden)]
 pub use advice::Exclusion;
 #[doc(hidden)]
-pub use explained::{RenderOptions, Rendered};
+pub use explained::{RenderOptions, Rendered, test_line};
 #[doc(hidden)]
 pub use former_titles::RENAMED;
 #[doc(hidden)]
@@ -59,7 +60,7 @@ pub use labbase::{
     shell,
 };
 #[doc(hidden)]
-pub use layout::{LABELS, command_line, labelled_line, set_width, width, wrap};
+pub use layout::{LABELS, command_line, labelled_line, rows, set_width, width, wrap};
 #[doc(hidden)]
 pub use order::{Answer, Order};
 #[doc(hidden)]
@@ -73,7 +74,7 @@ pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 pub use report::{LOCKED_WAIT, LOCKS_HINT, STUCK_TASK, TOO_LONG, TOO_MANY_TASKS, TOO_MUCH_MEMORY};
 pub use run_record::{Cause, DoesNotRepeat, RunRecord};
 #[doc(hidden)]
-pub use run_record::{Details, Stall};
+pub use run_record::{Details, KeyEvent, Stall};
 pub use seed::Seed;
 #[doc(hidden)]
 pub use shrunk::SHRINK_MORE;

@@ -11,6 +11,7 @@ use crate::record::{Record, append_line};
 use crate::seed::Seed;
 use crate::stop::Stop;
 use crate::stored::Stored;
+use crate::time::Micros;
 
 /// The result of running one test on one seed.
 ///
@@ -76,8 +77,12 @@ pub struct Details {
     pub(crate) findings: Vec<Finding>,
     /// The steps of the operation that failed, one per line. Files have them at the end of `happened`.
     pub progress: Option<String>,
-    /// The positions of the lines in `progress` that are left out first on a small screen, in increasing order.
-    pub routine_steps: Vec<usize>,
+    /// The steps of `progress` and `happened` that a short report may show, most important first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub key_events: Vec<KeyEvent>,
+    /// Those of the record's warnings that are about the tester's own work, and so cannot explain the failure.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub asides: Vec<String>,
     /// The seed of the run that failed, if the record's own seed stands for a batch that began with another run.
     pub failing_seed: Option<Seed>,
     /// `None` unless the run could not go on.
@@ -88,6 +93,20 @@ pub struct Details {
     /// The blamed server's own fields, as the report shows them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fields: Option<String>,
+    /// The few of those fields that the failure concerns, as a short report shows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_fields: Option<String>,
+}
+
+/// A step that concerns a failure.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyEvent {
+    /// Its position among all steps of the run. Several steps can have the same time.
+    pub order: usize,
+    /// When it happened.
+    pub at: Micros,
+    /// What happened, on one line.
+    pub text: String,
 }
 
 /// A reason outside the simulation why a run could not go on.
@@ -155,6 +174,13 @@ impl RunRecord {
     #[doc(hidden)]
     pub fn is_out_of_memory(&self) -> bool {
         self.details.stall == Some(Stall::OutOfMemory)
+    }
+
+    /// Adds a warning that is about the tester's own work. A short report leaves it out.
+    #[doc(hidden)]
+    pub fn add_aside(&mut self, warning: String) {
+        self.warnings.push(warning.clone());
+        self.details.asides.push(warning);
     }
 
     /// Appends the record to a file as one line of JSON.

@@ -58,7 +58,7 @@ pub use lablog::Topics;
 pub use labrecord::{About, Passes, Record, Report, RunRecord, Seed};
 #[doc(hidden)]
 pub use output::artefacts::{
-    folder as artefact_folder, profile_of as profile_folder, remembered,
+    folder as artefact_folder, keep_report, profile_of as profile_folder, remembered,
     target_of as target_folder, workspace,
 };
 #[doc(hidden)]

@@ -8,9 +8,9 @@ use crate::event::Failed;
 /// The maximum number of characters quoted from one line of output.
 const LONGEST_PRINTED: usize = 200;
 
-/// Renders the report for a failure. If `rows` is given, the report's conclusion is limited to that many lines.
-pub fn of(Failed { record, place, replay, .. }: &Failed, rows: Option<usize>) -> Rendered {
-    record.render(RenderOptions { place: place.as_deref(), replay: replay.as_deref(), rows })
+/// Renders the whole report for a failure.
+pub fn of(Failed { record, place, replay, .. }: &Failed) -> Rendered {
+    record.render(RenderOptions { place: place.as_deref(), replay: replay.as_deref() })
 }
 
 /// Quotes the last `count` lines of a run's output.

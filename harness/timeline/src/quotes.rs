@@ -164,8 +164,10 @@ impl Tagger<'_, '_> {
     fn add(&mut self, event: &Event, weight: Weight, what: &str) {
         let text = format!("{} {what}", self.name(event));
         let step = event.server.map(|server| self.group.step(server, event.at, weight, text));
+        let is_rare = matches!(event.what, EventKind::Installed { .. });
         let event = self.group.run.events.element_offset(event);
-        self.steps.extend(step.map(|step| Step { event, ..step }));
+        let step = step.map(|step| Step { event, ..step });
+        self.steps.extend(if is_rare { step.map(Step::clue) } else { step });
     }
 
     /// Adds a step, preceded by the messages that may have caused it.

@@ -56,6 +56,11 @@ fn last_screen(Output(text): &Output) -> String {
     lines[lines.len().saturating_sub(24)..].join("\n") + "\n"
 }
 
+/// Returns the whole report that the short one on this screen leads to.
+fn whole_report(labs: &Folder, screen: &Output) -> Output {
+    Output(labs.read(screen.field("more").split(' ').next().unwrap()))
+}
+
 #[test]
 #[ignore = "end to end"]
 fn a_new_folder_says_what_to_write() {
@@ -86,11 +91,13 @@ fn a_report_leads_to_a_rerun_a_timeline_and_a_debugger() {
     let labs = my_labs();
     let _bug = on_request_vote(&labs, "self.voted_for = None;");
     let mut terminal = Terminal::open(&labs);
-    let report = terminal.run("cargo test 3A", 101);
+    let screen = terminal.run("cargo test 3A", 101);
+    Output(last_screen(&screen)).has("two leaders in one term expected").has("Points:");
+    let report = whole_report(&labs, &screen);
     report.has("two leaders in one term").has("shrunk").lacks("does not repeat");
 
-    terminal.run(&report.field("rerun"), 101).has("two leaders in one term");
-    let replayed = terminal.run(&report.field("replay"), 101);
+    terminal.run(&screen.field("rerun"), 101).has("two leaders in one term");
+    let replayed = whole_report(&labs, &terminal.run(&report.field("replay"), 101));
     assert_eq!(replayed.field("observed"), report.field("observed"), "a report describes one run");
     assert!(labs.read(&report.field("timeline")).contains("</html>"));
     let debug = report.field("debug").replace("cargo debug", "cargo debug --ex bt");

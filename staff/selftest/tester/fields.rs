@@ -326,7 +326,7 @@ fn summary(changes: &[(String, u64)], keys: &[&str]) -> String {
     };
     let fields: Vec<_> = changes.iter().map(field).collect();
     let keys: Vec<_> = keys.iter().map(ToString::to_string).collect();
-    labrecord::fields::summary(&fields, &"S0@1".parse().unwrap(), &keys).unwrap()
+    labrecord::fields::summary(&fields, &"S0@1".parse().unwrap(), &keys).unwrap().whole
 }
 
 #[test]

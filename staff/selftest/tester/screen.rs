@@ -6,6 +6,8 @@ use std::{env, fs};
 
 use labrun::{Record, RunRecord, Test};
 use labtester::Failure;
+#[cfg(target_os = "linux")]
+use testkit::Output;
 
 use crate::child::{GRADED, command};
 
@@ -30,6 +32,24 @@ mod many {
 }
 
 const TESTS: usize = 32;
+
+/// Graded tests with long reports. Only one test runs them, because it reads the files that they write.
+#[cfg(target_os = "linux")]
+mod graded {
+    const RUNS: labworld::Premise = labworld::Premise::new("the scenario runs", "nothing");
+
+    #[test]
+    #[ignore = "it fails on purpose"]
+    fn first() {
+        super::test().worth(1, &[RUNS]).run(|world| super::scenario("first", world));
+    }
+
+    #[test]
+    #[ignore = "it fails on purpose"]
+    fn second() {
+        super::test().worth(1, &[RUNS]).run(|world| super::scenario("second", world));
+    }
+}
 
 #[track_caller]
 fn test() -> Test {
@@ -72,12 +92,11 @@ pub(super) fn screen(command: Command) -> String {
     text
 }
 
-/// Checks that there is one report, whose conclusion is on the last screen. Returns all that follows the verdicts.
+/// Checks that there is one report, and that it comes last. Returns all that follows the verdicts.
 fn ending(text: &str) -> &str {
     let (_, ending) = text.split_once("test result: FAILED").unwrap();
-    let (_, last_screen) = ending.rsplit_once("\n\n").unwrap();
-    assert!(last_screen.lines().count() <= 20 && !last_screen.starts_with(' '), "{text}");
-    assert!(last_screen.contains("\n  rerun "), "{text}");
+    let (_, conclusion) = ending.rsplit_once("\n\n").unwrap();
+    assert!(!conclusion.starts_with(' ') && conclusion.contains("\n  rerun "), "{text}");
     assert_eq!(text.matches("\n  rerun ").count(), 1, "{text}");
     ending
 }
@@ -116,12 +135,11 @@ fn many_long_failures_end_with_one_report() {
 }
 
 #[test]
-fn what_does_not_fit_on_the_last_screen_stands_above_it() {
+fn a_pipe_gets_the_whole_report() {
     let text = screen(many("one", &[]));
     assert_eq!(text.matches(" ... ok\n").count(), TESTS - 1, "{text}");
     let (_, conclusion) = ending(&text).rsplit_once("\n\n").unwrap();
-    assert_eq!(ending(&text).matches("a fact of y").count(), 60, "{text}");
-    assert!(conclusion.contains("a fact of y\n             ... (see `more` above)"), "{text}");
+    assert_eq!(conclusion.matches("a fact of y").count(), 60, "{text}");
 }
 
 #[test]
@@ -146,22 +164,50 @@ fn records_keep_every_report_whole() {
     }
 }
 
-/// Runs the tests in a terminal of 80 columns, which the program `script` provides.
+/// Runs the tests of a module in a terminal, which the program `script` provides.
+#[cfg(target_os = "linux")]
+fn on_a_terminal(columns: usize, module: &str, variables: &str) -> String {
+    let program = env::current_exe().unwrap().display().to_string();
+    let tests = format!(
+        "stty cols {columns} rows 24; {variables} '{program}' screen::{module}:: --ignored"
+    );
+    let mut script = command("script");
+    script.args(["-qc", &tests, "/dev/null"]).env(ENDING, "verbose");
+    script.env("TERM", "xterm").env_remove("NO_COLOR");
+    screen(script)
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_graded_report_fits_a_terminal_and_leads_to_the_whole_one() {
+    for columns in [80, 120] {
+        let text = on_a_terminal(columns, "graded", "NO_COLOR=1").replace('\r', "");
+        let (above, last) = ending(&text).rsplit_once("\n\n").unwrap();
+        let rows: usize = last.lines().map(|line| line.chars().count().div_ceil(columns)).sum();
+        assert!(rows <= 22, "cargo's last line and the prompt need two rows:\n{text}");
+        Output(above.to_owned()).has("Failures by kind").has("a line of first").lacks("shrunk");
+
+        let last = Output(last.to_owned());
+        last.has("the rule of first").has("a fact of first ...").has("a hint of first ...");
+        let files = testkit::words(&last.0);
+        let read = |ending| {
+            let file = files.split(' ').find(|word| word.ends_with(ending)).unwrap();
+            fs::read_to_string(labrun::workspace().path().join(file)).unwrap()
+        };
+        let whole = read("/last-9Z.txt");
+        assert_eq!(whole.matches("a fact of first").count(), 60, "{whole}");
+        assert!(read("/last-9Z.html").contains("</html>"));
+    }
+    let piped = on_a_terminal(80, "graded", "piped() { \"$@\" | cat; }; piped");
+    assert_eq!(piped.matches("a fact of first").count(), 60, "{piped}");
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn a_terminal_gets_colours_and_lines_that_fit() {
-    let on_a_terminal = |variables: &str| {
-        let program = env::current_exe().unwrap().display().to_string();
-        let tests =
-            format!("stty cols 80 rows 24; {variables} '{program}' screen::many:: --ignored");
-        let mut script = command("script");
-        script.args(["-qc", &tests, "/dev/null"]).env(ENDING, "verbose");
-        script.env("TERM", "xterm").env_remove("NO_COLOR");
-        screen(script)
-    };
-    assert!(on_a_terminal("").contains("\x1b[31mFAILED"));
+    assert!(on_a_terminal(80, "many", "").contains("\x1b[31mFAILED"));
 
-    let text = on_a_terminal("NO_COLOR=1");
+    let text = on_a_terminal(80, "many", "NO_COLOR=1");
     assert!(text.contains("0 of 32 tests done"), "{text}");
     // What stays of each line, once the progress is erased.
     let lines: Vec<&str> = text.lines().filter_map(|line| line.rsplit("\x1b[2K").next()).collect();
@@ -172,7 +218,8 @@ fn a_terminal_gets_colours_and_lines_that_fit() {
             "{line}"
         );
     }
-    ending(&lines.join("\n"));
+    // These tests are not graded, so the report is whole.
+    assert_eq!(ending(&lines.join("\n")).matches("a fact of z_first").count(), 60, "{text}");
 }
 
 #[test]

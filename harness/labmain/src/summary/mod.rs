@@ -2,13 +2,14 @@
 
 mod list;
 mod rejected;
+mod screen;
 
 use std::collections::BTreeMap;
 
 use console::style;
 use labrecord::shell::MAKE;
 use labrecord::standing::{failures_in_order, position};
-use labrecord::{Rendered, RunRecord, wrap};
+use labrecord::{RunRecord, wrap};
 use labsupervisor::arguments::{Arguments, Format};
 use labsupervisor::event::Failed;
 use labsupervisor::outcome::{Outcome, Status};
@@ -16,13 +17,10 @@ use labsupervisor::terminal::{self, err, fit};
 use labsupervisor::variables::{Property, Values};
 use labsupervisor::{report, reported};
 
+use self::screen::Screen;
 use crate::attempt::Supervisor;
 use crate::formats::count;
 use crate::scoring::Scoring;
-
-/// The number of lines available for the report's conclusion and the points. Cargo's final lines and the shell prompt
-/// take up the rest of a 24-line screen.
-const LAST_SCREEN: usize = 20;
 
 /// Prints the summary that follows the tests' verdicts. `left_out` is a message that lists the tests that did not run.
 pub(crate) fn print(
@@ -47,8 +45,9 @@ pub(crate) fn print(
     let parts: Vec<&str> = graded.map(|about| &*about.part).collect();
     let ordered = in_order(outcomes, scoring);
     let failures: Vec<&Failed> = ordered.iter().map(|(_, failed)| *failed).collect();
-    let warnings = fit(&(habits(outcomes) + &rejected::text(&scoring.warning, &parts, &failures)));
-    let warnings = style(warnings).for_stderr().yellow().to_string();
+    let habits = fit(&habits(outcomes));
+    let scan = fit(&rejected::text(&scoring.warning, &parts, &failures));
+    let yellow = |text: &str| style(format!("{habits}{text}")).for_stderr().yellow().to_string();
     let points = left_out.to_owned()
         + &harness_errors(outcomes)
         + &scoring.lines(outcomes, supervisor.session.is_alone);
@@ -57,7 +56,7 @@ pub(crate) fn print(
         let has_passed =
             left_out.is_empty() && outcomes.iter().all(|outcome| outcome.status != Status::Failed);
         let advice = if has_passed { sweep_advice(&parts) } else { String::new() };
-        err(&(warnings + &advice + &points));
+        err(&(yellow(&scan) + &advice + &points));
         return;
     };
     err(&list::of(&failures));
@@ -71,10 +70,11 @@ pub(crate) fn print(
     failed.record.warnings.retain(|warning| !terminal::has_remarked(warning));
 
     let next = list::where_to_begin(&failed.record, &scoring.course);
-    let room = LAST_SCREEN.saturating_sub(points.lines().count() + next.lines().count());
-    let Rendered { evidence, conclusion } = report::of(&failed, Some(room));
     let quoted = if supervisor.session.is_alone { 100 } else { 8 };
-    let evidence = report::quote(&printed, quoted) + &evidence;
+    let whole = Screen::whole(&failed, report::quote(&printed, quoted), scan);
+    let Screen { printed, evidence, scan, conclusion } =
+        whole.short(&failed, &(next.clone() + &points)).unwrap_or(whole);
+    let evidence = printed + &evidence;
 
     // With these formats, standard output must stay machine-readable.
     let show =
@@ -82,7 +82,7 @@ pub(crate) fn print(
     if !evidence.is_empty() || !failed.record.is_unwritten() {
         show(&(report::heading(&outcome.name) + &report::paint(&evidence)));
     }
-    err(&warnings);
+    err(&yellow(&scan));
     show(&format!("\n{}", report::paint(&(conclusion + &next))));
     err(&points);
 }

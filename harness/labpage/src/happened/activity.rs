@@ -7,7 +7,7 @@ use std::path::Path;
 
 use labrecord::Verdict;
 use labrecord::finding::{Finding, Source};
-use labrecord::model::{EventKind, Micros, Run, Waiting, seconds};
+use labrecord::model::{Awaited, EventKind, Micros, Run, Waiting, seconds};
 use labrecord::words::list;
 
 use super::calls::grouped;
@@ -43,24 +43,32 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         .map_or(subject.end, |first| first.sent().next_multiple_of(1000).min(subject.end));
     let since = if subject.is_partial() { subject.since.max(first_call) } else { subject.since };
 
-    let mut lines = Vec::new();
+    let step = |text| Step::new(subject.end, Weight::Decisive, text);
+    let mut steps = Vec::from_iter(frequent_calls(subject));
     for group in &subject.groups {
         let (up, down): (Vec<usize>, Vec<usize>) =
             group.holders.iter().partition(|server| is_up(subject, group, **server));
+        // A healthy server also has calls in flight.
+        let is_healthy =
+            group.run.waiting.iter().filter(|wait| up.contains(&wait.server)).all(|wait| {
+                wait.awaited == Some(Awaited::Reply) && wait.holds.is_empty()
+                    || is_idle(group, wait)
+            });
         for (names, places) in merged(group, &up, |server| waits(group, server)).iter().take(LINES)
         {
-            lines.push(format!("on {names}, a task waits {places}"));
+            let waits = step(format!("on {names}, a task waits {places}"));
+            steps.push(if is_healthy { waits.filler() } else { waits });
         }
         if !down.is_empty() {
-            lines.push(format!("down: {}", list(down.iter().map(|server| group.peer(*server)))));
+            let names = list(down.iter().map(|server| group.peer(*server)));
+            steps.push(step(format!("down: {names}")));
         }
         if !up.is_empty() && subject.verdict.kind == Verdict::Liveness {
-            lines.extend(neglected_peers(subject, group, since));
-            lines.extend(exits(group).take(LINES));
+            let neglected = neglected_peers(subject, group, since).into_iter();
+            steps.extend(neglected.chain(exits(group).take(LINES)).map(|text| step(text).clue()));
         }
     }
-    let steps = lines.into_iter().map(|text| Step::new(subject.end, Weight::Decisive, text));
-    frequent_calls(subject).into_iter().chain(steps).collect()
+    steps
 }
 
 /// Counts the recorded calls by sender and method, if the run exceeded a budget.
@@ -83,7 +91,7 @@ fn frequent_calls(subject: &Subject<'_>) -> Option<Step> {
     };
     let counts = kinds.iter().take(LINES).map(count).collect::<Vec<_>>().join(", ");
     let text = format!("the most frequent calls since {since}: {counts}");
-    Some(Step::new(subject.end, Weight::Decisive, text))
+    Some(Step::new(subject.end, Weight::Decisive, text).clue())
 }
 
 /// Lists the waits of the servers that were blocked when the run stalled, starting with the one that blocked first.

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use labrecord::Verdict;
 use labrecord::model::{Micros, Operation, Resource, seconds};
 use labrecord::words::list;
 
 use super::exchange::{Exchange, Outcome};
-use super::replies::{Meaning, meaning};
+use super::replies::{Meaning, WRONG_GROUP, answer, has_name, meaning};
 use super::{Step, Subject, Weight};
 
 /// Maximum number of distinct calls quoted per operation.
@@ -103,7 +104,10 @@ fn attempts<'a>(own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
         } else {
             Weight::Holder
         };
-        steps.push(repeated(alike, weight));
+        // Being sent on to the leader is routine, unlike any other refusal.
+        let is_refused =
+            meaning(&alike[0]) == Meaning::Rejection || has_name(&answer(&alike[0]), &WRONG_GROUP);
+        steps.push(repeated(alike, weight).clue_if(is_refused || weight == Weight::History));
     }
     steps
 }
@@ -137,8 +141,8 @@ fn refusals<'a>(recent: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let remark = format!("the last of at least {count} replies in a row with {}", gist.text);
     vec![
         streak[0].quote(Weight::Decisive),
-        streak[count - 2].quote(Weight::Decisive),
-        streak[count - 1].quote(Weight::Decisive).with(&remark),
+        streak[count - 2].quote(Weight::Decisive).filler(),
+        streak[count - 1].quote(Weight::Decisive).with(&remark).clue(),
     ]
 }
 
@@ -159,7 +163,7 @@ fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -
     let repetitions =
         grouped(calls, Exchange::likeness).into_iter().filter(|alike| alike.len() > 1);
     let costliest = repetitions.max_by_key(|alike| total(alike));
-    steps.extend(costliest.map(|alike| repeated(&alike, Weight::Decisive)));
+    steps.extend(costliest.map(|alike| repeated(&alike, Weight::Decisive).clue()));
     steps
 }
 
@@ -185,5 +189,7 @@ fn last_of_holders(subject: &Subject<'_>, recent: &[Exchange<'_>]) -> Vec<Step> 
     let mut kinds = BTreeSet::new();
     let last =
         closest.rev().filter(|sent| kinds.insert((sent.call.from, sent.method(), sent.outcome())));
-    last.take(LAST_CALLS).map(|exchange| exchange.quote(weight)).collect()
+    let lags = subject.verdict.kind == Verdict::Liveness && !has_other_steps;
+    let quote = |(n, exchange): (_, &Exchange<'_>)| exchange.quote(weight).clue_if(lags && n == 0);
+    last.take(LAST_CALLS).enumerate().map(quote).collect()
 }

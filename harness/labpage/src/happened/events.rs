@@ -28,7 +28,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         let last: BTreeMap<_, _> = unsent.map(|(event, text)| (text, event)).collect();
         steps.extend(last.into_iter().filter_map(|(text, event)| {
             let text = format!("on {}, {text}", group.peer(event.server?));
-            Some(group.step(event.server?, event.at, Weight::History, text))
+            Some(group.step(event.server?, event.at, Weight::History, text).clue())
         }));
     }
     if !subject.is_about_clients() && subject.tracks.is_empty() {
@@ -57,7 +57,7 @@ fn operations(subject: &Subject<'_>) -> Vec<Step> {
         steps.push(if previous.to.is_none_or(|to| to > wrong.from) {
             let remark =
                 format!("it had not returned when the one of {} began", seconds(wrong.from));
-            quote(run, previous, Weight::Decisive).with(&remark)
+            quote(run, previous, Weight::Decisive).with(&remark).clue()
         } else {
             quote(run, previous, Weight::Holder)
         });
@@ -123,7 +123,7 @@ pub(super) fn left_out(subject: &Subject<'_>, quoted: &[Step]) -> Option<Step> {
     let [first, .., last] = &missing[..] else { return missing.pop() };
     let text =
         format!("(steps are left out from here to {}; the timeline has them)", seconds(last.at));
-    Some(Step::new(first.at, Weight::History, text))
+    Some(Step::new(first.at, Weight::History, text).filler())
 }
 
 /// Returns a step for each of a track's markers, or for each span if it has no markers. If several markers have the

@@ -112,7 +112,7 @@ impl<'a> Exchange<'a> {
             return self.quote(weight);
         };
 
-        let step = self.step(receiver, at, weight, text);
+        let step = self.step(receiver, at, weight, text).clue();
         match self.group.effect(receiver, self.call, at) {
             Some(effect) => step.with(&format!("then {effect}")),
             None => step,

@@ -53,6 +53,7 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
         };
         let texts: Vec<&str> = together.iter().map(|fault| &*fault.text).collect();
         Step::new(at, weight, format!("test: {}", clip(&texts.join("; "), LONGEST)))
+            .clue_if(has_pause)
     };
     moments.iter().map(step).collect()
 }
@@ -68,7 +69,7 @@ pub(super) fn stalls(subject: &Subject<'_>) -> Vec<Step> {
     let (earlier, last) = stalls.split_at(stalls.len().saturating_sub(LAST_STALLS));
     let summary = earlier.first().map(|first| {
         let text = format!("the first of {} stalls; only the timeline has them all", stalls.len());
-        Step::new(first.at, Weight::Fault, text)
+        Step::new(first.at, Weight::Fault, text).filler()
     });
     let lines = last.iter().map(|stall| Step::new(stall.at, Weight::Fault, stall.text.clone()));
     summary.into_iter().chain(lines).collect()
@@ -100,7 +101,7 @@ pub(super) fn left_out(mut faults: Vec<Step>, kept: &[Step]) -> Option<Step> {
     let [first, .., last] = &faults[..] else { return faults.pop() };
     let until = seconds(last.at);
     let text = format!("test: more faults follow until {until}; only the timeline has them all");
-    Some(Step::new(first.at, Weight::Fault, text))
+    Some(Step::new(first.at, Weight::Fault, text).filler())
 }
 
 /// A message that was lost, late or duplicated.
@@ -178,5 +179,5 @@ fn held_up(exchange: &Exchange<'_>) -> Option<Step> {
     // A fault does not end this period, because the resumption of the handler is itself recorded as one.
     let from = replied - END;
     let change = group.change(call.to, call, from..from + REACTION)?;
-    Some(exchange.quote(Weight::History).with(&format!("just before that, {change}")))
+    Some(exchange.quote(Weight::History).with(&format!("just before that, {change}")).clue())
 }

@@ -14,6 +14,7 @@
 //! - `activity` says what the servers were not doing at a liveness or budget failure.
 //! - `attempts` lists an operation's requests, which a [`Protocol`] follows for the report's `progress` block.
 //!   If a shard's owner refuses the operation, `refused` fills that block with the shard's history instead.
+//! - `key_events` ranks the steps again for a short report, which has room for only a few.
 //! - `exchange` describes a call in words, and `content` shortens its messages.
 //! - `contradictions` and `exits` find the step that a report shows on its `earlier` line. Both use `replies` to
 //!   interpret a service's replies.
@@ -28,6 +29,7 @@ mod exchange;
 mod exits;
 mod faults;
 mod group;
+mod key_events;
 mod refused;
 mod replies;
 mod stop;
@@ -42,6 +44,7 @@ use labrecord::{LOCKS_HINT, Stop, Verdict};
 pub use self::attempts::{Answer, Attempt};
 pub use self::content::short;
 pub use self::group::Group;
+pub use self::key_events::key_events;
 pub use self::replies::Meaning;
 pub use self::stop::Stops;
 pub use self::subject::Subject;
@@ -137,6 +140,18 @@ pub enum Weight {
     Context,
 }
 
+/// How much a step tells without the steps around it, as in a short report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Interest {
+    /// A kind of step that is rare in a healthy run, such as a duplicate, a refusal or a restart. The last call to a
+    /// server that lags counts too.
+    Clue,
+    /// Any other step, whose weight decides.
+    Plain,
+    /// A step that only makes sense in the whole history, or that a healthy run has too.
+    Filler,
+}
+
 /// A description of something that happened in a run.
 #[derive(Debug, Clone)]
 pub struct Step {
@@ -144,6 +159,8 @@ pub struct Step {
     pub at: Micros,
     /// The step's priority when there is no room to quote every step.
     pub weight: Weight,
+    /// How much the step tells by itself.
+    pub interest: Interest,
     /// The text that the report shows for the step.
     pub text: String,
     /// The name of the group that `peer`, `event` and `call` belong to. Empty for the whole run.
@@ -161,14 +178,38 @@ pub struct Step {
 impl Step {
     /// Creates a step that is not tied to any server, client or call.
     pub fn new(at: Micros, weight: Weight, text: String) -> Step {
-        let group = String::new();
-        Step { at, weight, text, group, peer: None, event: None, operation: None, call: None }
+        let (group, interest) = (String::new(), Interest::Plain);
+        Step {
+            at,
+            weight,
+            interest,
+            text,
+            group,
+            peer: None,
+            event: None,
+            operation: None,
+            call: None,
+        }
     }
 
     /// Appends a remark to the step's text.
     #[must_use]
     pub fn with(self, remark: &str) -> Step {
         Step { text: format!("{}; {remark}", self.text), ..self }
+    }
+
+    /// Marks the step as a [clue](Interest::Clue).
+    #[must_use]
+    pub fn clue(self) -> Step {
+        self.clue_if(true)
+    }
+
+    fn clue_if(self, is_clue: bool) -> Step {
+        if is_clue { Step { interest: Interest::Clue, ..self } } else { self }
+    }
+
+    fn filler(self) -> Step {
+        Step { interest: Interest::Filler, ..self }
     }
 
     /// In a very narrow terminal, a report grows longer instead of losing more steps.

@@ -253,6 +253,9 @@ impl TestCase {
         };
         record.is_generated = self.test.runs_per_seed > 1 || record.environment.is_some();
         record.details.stall = run.stall;
+        if failure.is_some() {
+            record.details.asides.clone_from(&measures.remarks.lock());
+        }
         record.cause = failure.as_ref().and(run.cause.clone());
         record
     }

@@ -61,11 +61,14 @@ impl Sampling {
             self.page.text = text;
             artefacts::write(&self.case.name, self.seed, [&self.page].into_iter());
         }
-        failed.record.details.fields = if self.lacks_view && !fields::has_state(&fields) {
-            Some(fields::NO_STATE.to_owned())
-        } else {
-            self.blamed.and_then(|blamed| fields::summary(&fields, &blamed, &self.keys))
-        };
+        let details = &mut failed.record.details;
+        if self.lacks_view && !fields::has_state(&fields) {
+            details.fields = Some(fields::NO_STATE.to_owned());
+        } else if let Some(blamed) = &self.blamed
+            && let Some(summary) = fields::summary(&fields, blamed, &self.keys)
+        {
+            (details.fields, details.key_fields) = (Some(summary.whole), summary.short);
+        }
         link.send(&Event::Failed(Box::new(failed)));
     }
 

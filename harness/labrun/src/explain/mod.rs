@@ -158,7 +158,9 @@ impl TestCase {
         let observed = record.report.as_ref().map(|report| report.observed.clone());
         record.shrunk = observed.map(|observed| Shrunk { observed, ..shrunk.clone() });
 
-        let Record { warnings, environment, .. } = self.record(seed, run).base;
+        let RunRecord { base, details, .. } = self.record(seed, run);
+        let Record { warnings, environment, .. } = base;
+        record.details.asides = details.asides;
         record.warnings = warnings;
         record.environment = environment;
     }
@@ -205,9 +207,12 @@ impl TestCase {
         let progress = has_lab_rules.then(|| happened::progress(&recording, protocol)).flatten();
         if is_same {
             let no_lines = if self.stalls_everywhere() { NO_LINES_FOR_STALLS } else { NO_LINES };
-            record.warnings.extend(muted.filter(|_| run.repeats()).map(|_| no_lines.to_owned()));
-            record.happened =
-                happened::lines(&happened::beside(&recording, protocol, progress.as_ref()));
+            if muted.is_some() && run.repeats() {
+                record.add_aside(no_lines.to_owned());
+            }
+            let steps = happened::beside(&recording, protocol, progress.as_ref());
+            record.happened = happened::lines(&steps);
+            record.details.key_events = happened::key_events(&steps, progress.as_ref());
             for step in happened::of(&recording, protocol) {
                 recording.track(happened::TRACK).mark(step.at, step.text);
             }
@@ -226,8 +231,6 @@ impl TestCase {
 
         if let Some(progress) = progress {
             record.details.progress = happened::lines(&progress.steps);
-            let is_routine = |n: &usize| progress.steps[*n].weight > happened::Weight::Decisive;
-            record.details.routine_steps = (0..progress.steps.len()).filter(is_routine).collect();
             findings.extend(progress.finding);
         }
 

@@ -79,10 +79,10 @@ pub(crate) fn shrink(
     if !is_shrinkable {
         let what =
             smaller.as_ref().map_or("the run was not shrunk", |_| "only stalls were removed");
-        record.warnings.push(format!("{what}, {NEEDS_NO_FAULT}"));
+        record.add_aside(format!("{what}, {NEEDS_NO_FAULT}"));
     } else if smaller.is_none() && !is_minimal {
         let warning = format!("shrinking stopped before it found a smaller run. {advice}");
-        record.warnings.push(warning.trim_end().to_owned());
+        record.add_aside(warning.trim_end().to_owned());
     }
     smaller
 }

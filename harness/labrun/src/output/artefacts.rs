@@ -1,11 +1,10 @@
 //! Writes the files for a run to cargo's target directory, as `target/lab/<test>-<seed>.<ending>`.
 
 use std::collections::BTreeMap;
-use std::env;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{env, fs, io};
 
-use labrecord::{Root, Seed};
+use labrecord::{Root, RunRecord, Seed};
 use labrt::place::with_slashes;
 use labsupervisor::remembered::{self, Remembered, stem};
 use labsupervisor::variables::Values;
@@ -30,6 +29,27 @@ pub(crate) fn write<'a>(
 /// Writes a replay file. Returns its path, or an error message if it could not be written.
 pub(crate) fn replay(test: &str, seed: Seed, contents: &str) -> String {
     write_one(test, seed, "replay", contents)
+}
+
+/// Saves the whole text of a report that is shown short, and a copy of its timeline. Returns their paths.
+///
+/// The files are named after the test's part, since two paths with the test's name would take four rows of a terminal.
+///
+/// # Errors
+///
+/// Returns an error if the text cannot be written.
+pub fn keep_report(record: &RunRecord, text: &str) -> io::Result<(String, Option<String>)> {
+    let part = record.part.replace(|character: char| !character.is_alphanumeric(), "_");
+    let [report, page] =
+        ["txt", "html"].map(|ending| folder().join(format!("last-{part}.{ending}")));
+    fs::create_dir_all(folder())?;
+    fs::write(&report, text)?;
+    // An earlier failure's timeline must not pass for this one's.
+    let _ = fs::remove_file(&page);
+    let timeline = record.artefacts.get("timeline");
+    let is_copied = timeline.is_some_and(|path| fs::copy(place(Path::new(path)), &page).is_ok());
+    let typed = |path: &Path| as_typed(path, workspace().path());
+    Ok((typed(&report), is_copied.then(|| typed(&page))))
 }
 
 /// Removes the stale timelines and histories of a test that has now passed. With `LAB_SEED`, only that seed's are removed.

@@ -128,7 +128,7 @@ fn print(outcome: &mut Outcome) {
     }
 
     let Some(failed) = &outcome.failed else { return };
-    let Rendered { evidence, conclusion } = report::of(failed, None);
+    let Rendered { evidence, conclusion } = report::of(failed);
     let report = report::paint(&(evidence + &conclusion));
     // If there is a heap limit, labheap may have stopped the stuck task inside a `println!`. That task would still hold
     // the output lock, and libtest would wait for the lock forever. So print the report here and exit the process.

@@ -1,4 +1,4 @@
-//! Complete failure reports on an 80-column terminal, so that any change to them shows up in review.
+//! Whole failure reports at 80 columns, so that any change to them shows up in review, and their short forms.
 //!
 //! All bugs share one build, and the variable `BUG` selects one. To update the snapshots, run
 //! `SNAPSHOTS=overwrite make e2e-users ONLY=reports`, and check that each report still points at its bug.
@@ -9,7 +9,7 @@ use std::path::Path;
 
 use snapbox::{Data, assert_data_eq};
 
-use super::{CHATTY_HANDLER, ON_REQUEST_VOTE, my_labs, on_request_vote};
+use super::{CHATTY_HANDLER, ON_REQUEST_VOTE, last_screen, my_labs, on_request_vote, whole_report};
 use crate::repository;
 use crate::terminal::Terminal;
 use testkit::{Folder, Output};
@@ -142,22 +142,35 @@ const SWITCH: &str =
 
 /// Returns the report of a bug, with `[..]` for what depends on the machine or on the tests' line numbers.
 fn report(labs: &Folder, Bug { name, test, .. }: &Bug) -> String {
-    // Standard error has cargo's lines and the points.
-    let command = format!("BUG={name} cargo test -- --exact {test} 2>/dev/null");
-    let screen = Terminal::open(labs).run(&command, 101).0;
-    let lines = screen.lines().map(str::trim_end).skip_while(|line| !line.starts_with("---- "));
+    let screen = Terminal::open(labs).run(&format!("BUG={name} cargo test -- --exact {test}"), 101);
+    let whole = whole_report(labs, &screen);
+    check_short_report(&last_screen(&screen), &whole);
+    let lines = whole.0.lines().map(str::trim_end).skip_while(|line| !line.starts_with("---- "));
 
     let mut report = String::new();
-    for line in lines.filter(|line| !line.contains("times the CPU") && !line.ends_with("]$")) {
+    for line in lines.filter(|line| !line.contains("times the CPU")) {
         match line.split_once(':').filter(|_| line.starts_with("  test  ")) {
             Some((file, _)) => report.extend([file, ":[..]\n"]),
             None => report.extend([line, "\n"]),
         }
     }
-    assert!(report.contains("  rerun  "), "{name} has no report:\n{screen}");
-    check_files(labs, &screen);
+    assert!(report.contains("  rerun  "), "{name} has no report:\n{}", screen.0);
+    check_files(labs, &report);
+    check_files(labs, &screen.field("more"));
     check_commands(labs, name, &report);
     report
+}
+
+/// Checks that the last screen has the report from its title on, and that each line is in the whole report too.
+fn check_short_report(screen: &str, whole: &Output) {
+    let (_, conclusion) = whole.0.rsplit_once("\n\n").unwrap();
+    let title = conclusion.lines().next().unwrap();
+    let (_, short) = screen.rsplit_once(&format!("{title}\n")).unwrap();
+    let (short, _) = short.split_once("  more       ").unwrap();
+    // The fields come last, and are laid out differently.
+    for line in short.lines().take_while(|line| !line.starts_with("  fields ")) {
+        whole.has(&testkit::words(line[labrecord::LABELS..].trim_end_matches(" ...")));
+    }
 }
 
 /// Checks that every file that a text names is in the folder, with its line or section.

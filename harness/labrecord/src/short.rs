@@ -1,0 +1,231 @@
+//! Renders the short report that a terminal shows. It only omits: whatever it says, the whole report says too.
+//!
+//! The rows are handed out in this order, until none is left:
+//!
+//! 1. The first line of each text, and the commands.
+//! 2. Further lines of each text in turn, up to its usual length.
+//! 3. The two most important events, and the fields.
+//! 4. The rest of the texts.
+//! 5. More events.
+
+use crate::advice;
+use crate::explained::preface;
+use crate::finding::{Source, choose};
+use crate::layout::{LABELS, command_line, labelled_line, rows, width, wrap};
+use crate::record::{NOT_CHECKED, split_note};
+use crate::report::Report;
+use crate::run_record::{KeyEvent, RunRecord};
+use crate::time::seconds;
+use crate::words::clip;
+
+/// The events that come before the end of an unusually long text.
+const FIRST_EVENTS: usize = 2;
+
+/// The most events that a short report shows, however much room it has.
+const MOST_EVENTS: usize = 7;
+
+/// The most events beside an `earlier` line, which already names the likely cause.
+const MOST_BESIDE_A_CAUSE: usize = 4;
+
+/// Ends a text that was cut.
+const CUT: &str = " ...";
+
+/// A text whose first lines are shown.
+#[derive(Clone)]
+struct Text {
+    lines: Vec<String>,
+    /// The number of lines that take priority over events.
+    usual: usize,
+    shown: usize,
+}
+
+impl Text {
+    /// Creates a text that shows its first line, if it has one.
+    fn new(wrapped: &str, usual: usize) -> Text {
+        // A single word, such as a value in a panic's message, can be of any length.
+        let lines: Vec<_> = wrapped.lines().map(|line| clip(line, 2 * width() - 8)).collect();
+        Text { shown: lines.len().min(1), lines, usual }
+    }
+
+    fn labelled(label: &str, text: &str, usual: usize) -> Text {
+        Text::new(&if text.is_empty() { String::new() } else { labelled_line(label, text) }, usual)
+    }
+
+    /// Creates a text that is shown only if there is room.
+    fn optional(label: &str, text: &str, usual: usize) -> Text {
+        Text { shown: 0, ..Text::labelled(label, text, usual) }
+    }
+
+    /// Creates a text that is never cut, such as a command.
+    fn whole(wrapped: &str) -> Text {
+        let lines: Vec<_> = wrapped.lines().map(String::from).collect();
+        Text { usual: lines.len(), shown: lines.len(), lines }
+    }
+
+    fn is_cut(&self) -> bool {
+        self.shown < self.lines.len()
+    }
+
+    fn render(&self) -> String {
+        let mut lines = self.lines[..self.shown].to_vec();
+        if let Some(last) = lines.last_mut().filter(|_| self.is_cut()) {
+            // Drop whole words to make room for the mark, since part of a number would be false.
+            while last.chars().count() + CUT.len() > width()
+                && let Some(space) = last.rfind(' ').filter(|space| *space > LABELS)
+            {
+                last.truncate(space);
+            }
+            last.push_str(CUT);
+        }
+        lines.iter().flat_map(|line| [line, "\n"]).collect()
+    }
+}
+
+/// A short report, while its rows are handed out.
+struct Short<'a> {
+    room: usize,
+    /// The texts above the events.
+    texts: Vec<Text>,
+    events: Vec<&'a KeyEvent>,
+    fields: Text,
+    /// The last lines, which are never cut.
+    ending: String,
+}
+
+impl<'a> Short<'a> {
+    fn fits(&self) -> bool {
+        rows(&self.render()) <= self.room
+    }
+
+    /// Lengthens the texts in turn, so that a long one does not displace the others.
+    fn lengthen(&mut self, limit: fn(&Text) -> usize) {
+        for count in 1..=self.room {
+            for position in 0..self.texts.len() {
+                let text = &mut self.texts[position];
+                if text.shown + 1 == count && text.is_cut() && count <= limit(text) {
+                    text.shown += 1;
+                    self.texts[position].shown -= usize::from(!self.fits());
+                }
+            }
+        }
+    }
+
+    /// Adds each event that fits whole, until `most` are shown.
+    fn add_events(&mut self, candidates: &[&'a KeyEvent], most: usize) {
+        for event in candidates {
+            if self.events.len() < most && !self.events.contains(event) {
+                self.events.push(event);
+                if !self.fits() {
+                    self.events.pop();
+                }
+            }
+        }
+    }
+
+    fn add_fields(&mut self) {
+        self.fields.shown = self.fields.lines.len().min(self.fields.usual);
+        while self.fields.shown > 0 && !self.fits() {
+            self.fields.shown -= 1;
+        }
+    }
+
+    fn render(&self) -> String {
+        let mut text: String = self.texts.iter().map(Text::render).collect();
+        let mut events = self.events.clone();
+        events.sort_by_key(|event| event.order);
+        let digits = events.last().map_or(0, |last| seconds(last.at).len());
+        for (position, event) in events.iter().enumerate() {
+            let label = if position == 0 { "key events" } else { "" };
+            let line = format!("  {label:<10} {:>digits$}  {}", seconds(event.at), event.text);
+            text += &(wrap(&line, LABELS + digits + 2) + "\n");
+        }
+        text + &self.fields.render() + &self.ending
+    }
+}
+
+impl RunRecord {
+    /// Renders a report of at most `room` terminal rows, unless its commands and the first line of each text need more.
+    /// `file` is the path of the whole report. A passing run has no report.
+    #[doc(hidden)]
+    pub fn short(&self, room: usize, file: &str, timeline: Option<&str>) -> String {
+        let Some(report) = &self.report else { return String::new() };
+        let timeline = timeline.map_or_default(|page| format!(" and the timeline {page}"));
+        let more = labelled_line("more", &format!("{file}{timeline}")) + "\n";
+        if self.is_unwritten() {
+            return to_do_list(report, room, more);
+        }
+
+        let fields = self.details.key_fields.as_deref().unwrap_or_default();
+        let mut short = Short {
+            room,
+            texts: self.texts(report),
+            events: Vec::new(),
+            fields: Text::optional("fields", fields, 3),
+            ending: more + &command_line("rerun", &report.rerun) + "\n",
+        };
+        let is_new = |event: &&KeyEvent| {
+            self.earlier.as_ref().is_none_or(|earlier| !earlier.text.contains(&event.text))
+        };
+        let events: Vec<_> = self.details.key_events.iter().filter(is_new).collect();
+
+        short.lengthen(|text| text.usual);
+        short.add_events(&events[..events.len().min(1)], 1);
+        short.add_fields();
+        short.add_events(&events[..events.len().min(FIRST_EVENTS)], FIRST_EVENTS);
+        short.lengthen(|_| usize::MAX);
+        let most = if self.earlier.is_some() { MOST_BESIDE_A_CAUSE } else { MOST_EVENTS };
+        short.add_events(&events[..events.len().min(most)], most);
+        short.render()
+    }
+
+    fn texts(&self, report: &Report) -> Vec<Text> {
+        let mut texts = Vec::new();
+        if let Some([warning, compare]) = self.does_not_repeat.as_ref().map(preface) {
+            texts.extend([Text::new(&warning, 5), Text::whole(&compare)]);
+        }
+        texts.push(Text::new(&wrap(&report.title, 0), 2));
+        texts.push(Text::labelled("expected", &report.expected, 3));
+        texts.push(Text::labelled("observed", &report.observed, 7));
+
+        // Each hint is cut separately, so that a call stack does not hide the hint below it.
+        let choice = choose(&self.details.findings);
+        let mut hints: Vec<_> = choice.hints(choice.earlier).collect();
+        if self.details.findings.is_empty() {
+            hints.push((Source::Check, report.hint.clone()));
+        }
+        for (position, (source, hint)) in hints.iter().enumerate() {
+            let label = if position == 0 { "hint" } else { "" };
+            texts.push(Text::labelled(label, hint, if *source == Source::Place { 3 } else { 7 }));
+        }
+        texts.extend(self.earlier.iter().map(|it| Text::labelled("earlier", &it.to_string(), 6)));
+
+        let may_explain = |warning: &&String| {
+            !self.details.asides.contains(warning)
+                && split_note(warning).is_none_or(|(kind, _)| kind != NOT_CHECKED)
+        };
+        let warnings = self.warnings.iter().filter(may_explain).filter_map(|it| self.worded(it));
+        texts.extend(warnings.map(|warning| Text::optional("warning", &warning, 4)));
+        texts.extend(self.spec.iter().map(|refusal| Text::optional("spec", refusal, 2)));
+        texts.extend(self.lost.iter().map(|lost| Text::optional("lost", lost, 4)));
+        texts.extend(advice::of(self).map(|advice| Text::labelled("advice", &advice, 4)));
+        texts
+    }
+}
+
+/// Renders the report of a run that reached a `todo!`. Its hint lists the code to write, so nothing displaces that.
+fn to_do_list(report: &Report, room: usize, more: String) -> String {
+    let whole = Report { rerun: String::new(), ..report.clone() };
+    let list = Report { expected: String::new(), observed: String::new(), ..whole.clone() };
+    let [whole, list] = [whole, list].map(|report| format!("{report}\n"));
+    if let Some(text) = [&whole, &list].into_iter().find(|text| rows(text) <= room) {
+        return text.clone();
+    }
+    let texts = vec![Text::new(&list, room)];
+    let mut short =
+        Short { room, texts, events: Vec::new(), fields: Text::whole(""), ending: more };
+    short.lengthen(|text| text.usual);
+    short.render()
+}
+
+#[cfg(test)]
+mod tests;
