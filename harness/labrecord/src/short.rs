@@ -8,24 +8,27 @@
 //! 4. The rest of the texts.
 //! 5. More events.
 
-use crate::advice;
 use crate::explained::preface;
 use crate::finding::{Source, choose};
 use crate::layout::{LABELS, command_line, labelled_line, rows, width, wrap};
 use crate::record::{NOT_CHECKED, split_note};
 use crate::report::Report;
 use crate::run_record::{KeyEvent, RunRecord};
-use crate::time::seconds;
+use crate::time::{Micros, seconds};
 use crate::words::clip;
+use crate::{advice, shell};
 
 /// The events that come before the end of an unusually long text.
 const FIRST_EVENTS: usize = 2;
 
 /// The most events that a short report shows, however much room it has.
-const MOST_EVENTS: usize = 7;
+const MOST_EVENTS: usize = 6;
 
 /// The most events beside an `earlier` line, which already names the likely cause.
 const MOST_BESIDE_A_CAUSE: usize = 4;
+
+/// A step this shortly before the `earlier` one may have led to it.
+const JUST_BEFORE: Micros = 100_000;
 
 /// Ends a text that was cut.
 const CUT: &str = " ...";
@@ -161,12 +164,9 @@ impl RunRecord {
             texts: self.texts(report),
             events: Vec::new(),
             fields: Text::optional("fields", fields, 3),
-            ending: more + &command_line("rerun", &report.rerun) + "\n",
+            ending: more + &rerun_line(&report.rerun) + "\n",
         };
-        let is_new = |event: &&KeyEvent| {
-            self.earlier.as_ref().is_none_or(|earlier| !earlier.text.contains(&event.text))
-        };
-        let events: Vec<_> = self.details.key_events.iter().filter(is_new).collect();
+        let events = self.candidates();
 
         short.lengthen(|text| text.usual);
         short.add_events(&events[..events.len().min(1)], 1);
@@ -176,6 +176,18 @@ impl RunRecord {
         let most = if self.earlier.is_some() { MOST_BESIDE_A_CAUSE } else { MOST_EVENTS };
         short.add_events(&events[..events.len().min(most)], most);
         short.render()
+    }
+
+    /// Returns the events to choose from, most important first.
+    fn candidates(&self) -> Vec<&KeyEvent> {
+        let mut events = Vec::from_iter(&self.details.key_events);
+        if let Some(cause) = choose(&self.details.findings).earlier {
+            events.retain(|event| !cause.evidence.contains(&event.text));
+            // What led to the cause tells more than its consequences do.
+            let lead = |event: &KeyEvent| cause.at?.checked_sub(event.at);
+            events.sort_by_key(|event| lead(event).is_none_or(|lead| lead > JUST_BEFORE));
+        }
+        events
     }
 
     fn texts(&self, report: &Report) -> Vec<Text> {
@@ -207,9 +219,16 @@ impl RunRecord {
         texts.extend(warnings.map(|warning| Text::optional("warning", &warning, 4)));
         texts.extend(self.spec.iter().map(|refusal| Text::optional("spec", refusal, 2)));
         texts.extend(self.lost.iter().map(|lost| Text::optional("lost", lost, 4)));
-        texts.extend(advice::of(self).map(|advice| Text::labelled("advice", &advice, 4)));
+        texts.extend(advice::of(self).map(|advice| Text::labelled("advice", &advice, 7)));
         texts
     }
+}
+
+/// Formats the command without line continuations if that saves a row. The terminal then breaks it.
+fn rerun_line(command: &str) -> String {
+    let continued = command_line("rerun", command);
+    let unbroken = format!("  {:<10} {}", "rerun", shell::local(command));
+    if rows(&unbroken) < rows(&continued) { unbroken } else { continued }
 }
 
 /// Renders the report of a run that reached a `todo!`. Its hint lists the code to write, so nothing displaces that.

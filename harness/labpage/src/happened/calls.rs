@@ -29,7 +29,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     for client in &subject.clients {
         for period in subject.periods_of(client) {
             let meanwhile = all.iter().filter(|exchange| period.contains(&exchange.sent()));
-            steps.extend(attempts(meanwhile.filter(|sent| sent.caller() == *client)));
+            steps.extend(attempts(subject, meanwhile.filter(|sent| sent.caller() == *client)));
         }
     }
     steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
@@ -89,7 +89,7 @@ pub(super) fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
 }
 
 /// Quotes a client's last calls. Calls with the same request and the same outcome are merged into one `Step`.
-fn attempts<'a>(own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
+fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let mut kinds = grouped(own, Exchange::likeness);
     kinds.sort_by_key(|alike| alike.last().map(Exchange::sent));
     let mut steps = Vec::new();
@@ -104,9 +104,10 @@ fn attempts<'a>(own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
         } else {
             Weight::Holder
         };
-        // Being sent on to the leader is routine, unlike any other refusal.
-        let is_refused =
-            meaning(&alike[0]) == Meaning::Rejection || has_name(&answer(&alike[0]), &WRONG_GROUP);
+        // Being sent on to the leader is routine, unless requests are counted. Any other refusal is not.
+        let is_refused = meaning(&alike[0]) == Meaning::Rejection
+            || has_name(&answer(&alike[0]), &WRONG_GROUP)
+            || alike.len() > 1 && subject.verdict.subject.resource == Some(Resource::Requests);
         steps.push(repeated(alike, weight).clue_if(is_refused || weight == Weight::History));
     }
     steps
@@ -163,7 +164,7 @@ fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -
     let repetitions =
         grouped(calls, Exchange::likeness).into_iter().filter(|alike| alike.len() > 1);
     let costliest = repetitions.max_by_key(|alike| total(alike));
-    steps.extend(costliest.map(|alike| repeated(&alike, Weight::Decisive).clue()));
+    steps.extend(costliest.map(|alike| repeated(&alike, Weight::Decisive)));
     steps
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use labrecord::Verdict;
 use labrecord::model::{Event, EventKind, Operation, Run, Track, seconds};
 use labrecord::words::{STALLS, SUBJECT, clip};
 
@@ -42,15 +43,18 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
 
 fn operations(subject: &Subject<'_>) -> Vec<Step> {
     let Subject { run, operations, .. } = subject;
+    // The failed check has already described these.
     let mut steps: Vec<Step> =
-        operations.iter().map(|op| quote(run, op, Weight::Decisive)).collect();
+        operations.iter().map(|op| quote(run, op, Weight::Decisive).filler()).collect();
     let Some(wrong) = operations.first() else { return steps };
 
     let earlier = || run.operations.iter().rev().filter(|op| op.from < wrong.from);
     let previous = earlier().find(|op| op.client == wrong.client);
     let writes = earlier().filter(|op| op.key == wrong.key && !op.reads).take(2);
-    steps
-        .extend(writes.filter(|op| Some(*op) != previous).map(|op| quote(run, op, Weight::Holder)));
+    // If no operation is known to contradict a wrong one, the last writes to its key are the suspects.
+    let are_suspects = subject.verdict.kind == Verdict::Safety && operations.len() == 1;
+    let write = |op| quote(run, op, Weight::Holder).clue_if(are_suspects);
+    steps.extend(writes.filter(|op| Some(*op) != previous).map(write));
     if let Some(previous) = previous {
         // If the client's previous operation was still running, that overlap is a likely cause of the wrong answer. Two
         // operations that wait in the same place in the solution can receive each other's results.

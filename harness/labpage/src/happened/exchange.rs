@@ -112,9 +112,11 @@ impl<'a> Exchange<'a> {
             return self.quote(weight);
         };
 
-        let step = self.step(receiver, at, weight, text).clue();
+        // A message that was a little late, and changed nothing, is routine.
+        let is_stale = copies.contains(&at) || self.sent() + SLOW < at;
+        let step = self.step(receiver, at, weight, text).clue_if(is_stale);
         match self.group.effect(receiver, self.call, at) {
-            Some(effect) => step.with(&format!("then {effect}")),
+            Some(effect) => step.with(&format!("then {effect}")).clue(),
             None => step,
         }
     }

@@ -87,6 +87,14 @@ fn a_call_stack_does_not_hide_the_cause() {
 }
 
 #[test]
+fn the_events_that_led_to_the_cause_come_first() {
+    let mut record = with_events(failed("a fact", ""), &[9, 8, 1, 3]);
+    let cause = Finding::shown(Source::Violation, "votes", "S1 votes twice".to_owned());
+    record.conclude([cause.on("S1".to_owned(), 3_000_050)]);
+    assert!(short(&record, 8).contains("  key events 3.000 s  step 3\n  more"));
+}
+
+#[test]
 fn only_warnings_that_may_explain_the_failure_are_shown() {
     let mut record = with_events(failed(&"a fact\n".repeat(50), "a hint"), &[1, 2, 3]);
     record.add_aside("shrinking stopped".to_owned());
