@@ -4,9 +4,9 @@
 //!
 //! 1. The first line of each text, and the commands.
 //! 2. Further lines of each text in turn, up to its usual length.
-//! 3. The two most important events, and the fields.
+//! 3. The two most important events, and the fields unless an `earlier` line names the cause.
 //! 4. The rest of the texts.
-//! 5. More events.
+//! 5. More events, and the fields.
 
 use crate::explained::preface;
 use crate::finding::{Source, choose};
@@ -28,7 +28,7 @@ const MOST_EVENTS: usize = 6;
 const MOST_BESIDE_A_CAUSE: usize = 4;
 
 /// A step this shortly before the `earlier` one may have led to it.
-const JUST_BEFORE: Micros = 100_000;
+const JUST_BEFORE: Micros = 2_000;
 
 /// Ends a text that was cut.
 const CUT: &str = " ...";
@@ -113,10 +113,10 @@ impl<'a> Short<'a> {
         }
     }
 
-    /// Adds each event that fits whole, until `most` are shown.
-    fn add_events(&mut self, candidates: &[&'a KeyEvent], most: usize) {
-        for event in candidates {
-            if self.events.len() < most && !self.events.contains(event) {
+    /// Adds those of the first `count` candidates that fit whole.
+    fn add_events(&mut self, candidates: &[&'a KeyEvent], count: usize) {
+        for event in candidates.iter().take(count) {
+            if !self.events.contains(event) {
                 self.events.push(event);
                 if !self.fits() {
                     self.events.pop();
@@ -169,12 +169,15 @@ impl RunRecord {
         let events = self.candidates();
 
         short.lengthen(|text| text.usual);
-        short.add_events(&events[..events.len().min(1)], 1);
-        short.add_fields();
-        short.add_events(&events[..events.len().min(FIRST_EVENTS)], FIRST_EVENTS);
+        short.add_events(&events, 1);
+        if self.earlier.is_none() {
+            short.add_fields();
+        }
+        short.add_events(&events, FIRST_EVENTS);
         short.lengthen(|_| usize::MAX);
         let most = if self.earlier.is_some() { MOST_BESIDE_A_CAUSE } else { MOST_EVENTS };
-        short.add_events(&events[..events.len().min(most)], most);
+        short.add_events(&events, most);
+        short.add_fields();
         short.render()
     }
 
