@@ -16,7 +16,7 @@ mod when;
 use std::panic::{self, AssertUnwindSafe};
 
 use lablog::lines::Forwarding;
-use labpage::happened::{self, Stops};
+use labpage::happened::{self, Progress, Protocol, Stops};
 use labrecord::finding::Finding;
 use labrecord::model::{self, FailureReport, micros};
 use labrecord::shell::{self, MAKE};
@@ -210,12 +210,7 @@ impl TestCase {
             if muted.is_some() && run.repeats() {
                 record.add_aside(no_lines.to_owned());
             }
-            let steps = happened::beside(&recording, protocol, progress.as_ref());
-            record.happened = happened::lines(&steps);
-            record.details.key_events = happened::key_events(&steps, progress.as_ref());
-            for step in happened::of(&recording, protocol) {
-                recording.track(happened::TRACK).mark(step.at, step.text);
-            }
+            add_events(record, &mut recording, protocol, progress.as_ref());
         } else if self.run(seed, &options.repeating(run)).report.trace_hash != trace {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
             return None;
@@ -291,6 +286,21 @@ impl TestCase {
             lacks_view,
         });
         Some((page, sampling))
+    }
+}
+
+/// Quotes the events that concern the failure in the record, and marks them on the timeline.
+fn add_events(
+    record: &mut RunRecord,
+    recording: &mut model::Run,
+    protocol: &dyn Protocol,
+    progress: Option<&Progress>,
+) {
+    let steps = happened::beside(recording, protocol, progress);
+    record.happened = happened::lines(&steps);
+    record.details.key_events = happened::key_events(&steps, progress);
+    for step in happened::of(recording, protocol) {
+        recording.track(happened::TRACK).mark(step.at, step.text);
     }
 }
 
