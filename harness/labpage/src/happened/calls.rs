@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use labrecord::Verdict;
 use labrecord::model::{Micros, Operation, Resource, seconds};
 use labrecord::words::list;
 
 use super::exchange::{Exchange, Outcome};
-use super::replies::{Meaning, meaning};
+use super::replies::{Meaning, WRONG_GROUP, answer, has_name, meaning};
 use super::{Step, Subject, Weight};
 
 /// Maximum number of distinct calls quoted per operation.
@@ -28,7 +29,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     for client in &subject.clients {
         for period in subject.periods_of(client) {
             let meanwhile = all.iter().filter(|exchange| period.contains(&exchange.sent()));
-            steps.extend(attempts(meanwhile.filter(|sent| sent.caller() == *client)));
+            steps.extend(attempts(subject, meanwhile.filter(|sent| sent.caller() == *client)));
         }
     }
     steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
@@ -88,7 +89,7 @@ pub(super) fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
 }
 
 /// Quotes a client's last calls. Calls with the same request and the same outcome are merged into one `Step`.
-fn attempts<'a>(own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
+fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let mut kinds = grouped(own, Exchange::likeness);
     kinds.sort_by_key(|alike| alike.last().map(Exchange::sent));
     let mut steps = Vec::new();
@@ -103,7 +104,11 @@ fn attempts<'a>(own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
         } else {
             Weight::Holder
         };
-        steps.push(repeated(alike, weight));
+        // Being sent on to the leader is routine, unless requests are counted. Any other refusal is not.
+        let is_refused = meaning(&alike[0]) == Meaning::Rejection
+            || has_name(&answer(&alike[0]), &WRONG_GROUP)
+            || alike.len() > 1 && subject.verdict.subject.resource == Some(Resource::Requests);
+        steps.push(repeated(alike, weight).clue_if(is_refused || weight == Weight::History));
     }
     steps
 }
@@ -137,8 +142,8 @@ fn refusals<'a>(recent: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let remark = format!("the last of at least {count} replies in a row with {}", gist.text);
     vec![
         streak[0].quote(Weight::Decisive),
-        streak[count - 2].quote(Weight::Decisive),
-        streak[count - 1].quote(Weight::Decisive).with(&remark),
+        streak[count - 2].quote(Weight::Decisive).filler(),
+        streak[count - 1].quote(Weight::Decisive).with(&remark).clue(),
     ]
 }
 
@@ -185,5 +190,7 @@ fn last_of_holders(subject: &Subject<'_>, recent: &[Exchange<'_>]) -> Vec<Step> 
     let mut kinds = BTreeSet::new();
     let last =
         closest.rev().filter(|sent| kinds.insert((sent.call.from, sent.method(), sent.outcome())));
-    last.take(LAST_CALLS).map(|exchange| exchange.quote(weight)).collect()
+    let lags = subject.verdict.kind == Verdict::Liveness && !has_other_steps;
+    let quote = |(n, exchange): (_, &Exchange<'_>)| exchange.quote(weight).clue_if(lags && n == 0);
+    last.take(LAST_CALLS).enumerate().map(quote).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use labrecord::Verdict;
 use labrecord::model::{Event, EventKind, Operation, Run, Track, seconds};
 use labrecord::words::{STALLS, SUBJECT, clip};
 
@@ -28,7 +29,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         let last: BTreeMap<_, _> = unsent.map(|(event, text)| (text, event)).collect();
         steps.extend(last.into_iter().filter_map(|(text, event)| {
             let text = format!("on {}, {text}", group.peer(event.server?));
-            Some(group.step(event.server?, event.at, Weight::History, text))
+            Some(group.step(event.server?, event.at, Weight::History, text).clue())
         }));
     }
     if !subject.is_about_clients() && subject.tracks.is_empty() {
@@ -42,22 +43,25 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
 
 fn operations(subject: &Subject<'_>) -> Vec<Step> {
     let Subject { run, operations, .. } = subject;
+    // The failed check has already described these.
     let mut steps: Vec<Step> =
-        operations.iter().map(|op| quote(run, op, Weight::Decisive)).collect();
+        operations.iter().map(|op| quote(run, op, Weight::Decisive).filler()).collect();
     let Some(wrong) = operations.first() else { return steps };
 
     let earlier = || run.operations.iter().rev().filter(|op| op.from < wrong.from);
     let previous = earlier().find(|op| op.client == wrong.client);
     let writes = earlier().filter(|op| op.key == wrong.key && !op.reads).take(2);
-    steps
-        .extend(writes.filter(|op| Some(*op) != previous).map(|op| quote(run, op, Weight::Holder)));
+    // If no operation is known to contradict a wrong one, the last writes to its key are the suspects.
+    let are_suspects = subject.verdict.kind == Verdict::Safety && operations.len() == 1;
+    let write = |op| quote(run, op, Weight::Holder).clue_if(are_suspects);
+    steps.extend(writes.filter(|op| Some(*op) != previous).map(write));
     if let Some(previous) = previous {
         // If the client's previous operation was still running, that overlap is a likely cause of the wrong answer. Two
         // operations that wait in the same place in the solution can receive each other's results.
         steps.push(if previous.to.is_none_or(|to| to > wrong.from) {
             let remark =
                 format!("it had not returned when the one of {} began", seconds(wrong.from));
-            quote(run, previous, Weight::Decisive).with(&remark)
+            quote(run, previous, Weight::Decisive).with(&remark).clue()
         } else {
             quote(run, previous, Weight::Holder)
         });
@@ -123,7 +127,7 @@ pub(super) fn left_out(subject: &Subject<'_>, quoted: &[Step]) -> Option<Step> {
     let [first, .., last] = &missing[..] else { return missing.pop() };
     let text =
         format!("(steps are left out from here to {}; the timeline has them)", seconds(last.at));
-    Some(Step::new(first.at, Weight::History, text))
+    Some(Step::new(first.at, Weight::History, text).filler())
 }
 
 /// Returns a step for each of a track's markers, or for each span if it has no markers. If several markers have the

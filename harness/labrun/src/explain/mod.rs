@@ -16,7 +16,7 @@ mod when;
 use std::panic::{self, AssertUnwindSafe};
 
 use lablog::lines::Forwarding;
-use labpage::happened::{self, Stops};
+use labpage::happened::{self, Progress, Protocol, Stops};
 use labrecord::finding::Finding;
 use labrecord::model::{self, FailureReport, micros};
 use labrecord::shell::{self, MAKE};
@@ -158,7 +158,9 @@ impl TestCase {
         let observed = record.report.as_ref().map(|report| report.observed.clone());
         record.shrunk = observed.map(|observed| Shrunk { observed, ..shrunk.clone() });
 
-        let Record { warnings, environment, .. } = self.record(seed, run).base;
+        let RunRecord { base, details, .. } = self.record(seed, run);
+        let Record { warnings, environment, .. } = base;
+        record.details.asides = details.asides;
         record.warnings = warnings;
         record.environment = environment;
     }
@@ -205,12 +207,10 @@ impl TestCase {
         let progress = has_lab_rules.then(|| happened::progress(&recording, protocol)).flatten();
         if is_same {
             let no_lines = if self.stalls_everywhere() { NO_LINES_FOR_STALLS } else { NO_LINES };
-            record.warnings.extend(muted.filter(|_| run.repeats()).map(|_| no_lines.to_owned()));
-            record.happened =
-                happened::lines(&happened::beside(&recording, protocol, progress.as_ref()));
-            for step in happened::of(&recording, protocol) {
-                recording.track(happened::TRACK).mark(step.at, step.text);
+            if muted.is_some() && run.repeats() {
+                record.add_aside(no_lines.to_owned());
             }
+            add_events(record, &mut recording, protocol, progress.as_ref());
         } else if self.run(seed, &options.repeating(run)).report.trace_hash != trace {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
             return None;
@@ -226,8 +226,6 @@ impl TestCase {
 
         if let Some(progress) = progress {
             record.details.progress = happened::lines(&progress.steps);
-            let is_routine = |n: &usize| progress.steps[*n].weight > happened::Weight::Decisive;
-            record.details.routine_steps = (0..progress.steps.len()).filter(is_routine).collect();
             findings.extend(progress.finding);
         }
 
@@ -288,6 +286,21 @@ impl TestCase {
             lacks_view,
         });
         Some((page, sampling))
+    }
+}
+
+/// Quotes the events that concern the failure in the record, and marks them on the timeline.
+fn add_events(
+    record: &mut RunRecord,
+    recording: &mut model::Run,
+    protocol: &dyn Protocol,
+    progress: Option<&Progress>,
+) {
+    let steps = happened::beside(recording, protocol, progress);
+    record.happened = happened::lines(&steps);
+    record.details.key_events = happened::key_events(&steps, progress);
+    for step in happened::of(recording, protocol) {
+        recording.track(happened::TRACK).mark(step.at, step.text);
     }
 }
 
