@@ -118,6 +118,19 @@ pub(super) fn gist(json: &str) -> Gist {
     Gist { text, agrees }
 }
 
+/// Returns the numbers and strings in a message, without quotes. The names of its fields are not among them.
+pub(super) fn values(json: &str) -> Vec<&str> {
+    let mut values = Vec::new();
+    let mut rest = json;
+    while let Some(token) = first_token(rest) {
+        rest = &rest[token.len()..];
+        let number = token.starts_with(|c: char| c.is_ascii_digit()).then_some(token);
+        values
+            .extend(token.strip_circumfix('"', '"').or(number).filter(|_| !rest.starts_with(':')));
+    }
+    values
+}
+
 /// If `token` begins an enum variant, returns the variant's name and advances `rest` to its contents. serde writes a
 /// variant as an object with a single key.
 fn variant<'a>(token: &str, rest: &mut &'a str) -> Option<&'a str> {

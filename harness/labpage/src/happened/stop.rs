@@ -6,7 +6,7 @@ use labrecord::finding::{Finding, Source};
 use labrecord::model::{EventKind, Fate, Micros, Role, Run};
 use labrecord::{Stop, Verdict};
 
-use super::{Group, Subject};
+use super::{Group, Subject, content};
 
 /// The maximum time that the tester takes to observe a server's decision. The delay is a few scheduling steps.
 const REACTION: Micros = 100;
@@ -16,7 +16,7 @@ pub struct Stops {
     at_failure: Option<Stop>,
     /// The server that the failed check points at, if any.
     pub server: Option<Stop>,
-    /// The words by which a server may know the fields, peers, clients and keys that the failure concerns.
+    /// The keys by which a server may know the fields, peers, clients and keys that the failure concerns.
     pub keys: Vec<String>,
     verdict: Verdict,
     /// The times at which requests and replies reached each node.
@@ -84,13 +84,13 @@ fn at_failure(subject: &Subject<'_>, server: Option<&Stop>) -> Option<Stop> {
     client.map(stop).or(server.cloned()).or(any.map(stop))
 }
 
-/// Returns the keys of the failed operations, and the words of their clients' last requests, such as a client's id.
+/// Returns the keys of the failed operations, and the values in their clients' last requests, such as a client's id.
 fn keys_of_clients(subject: &Subject<'_>) -> Vec<String> {
     let all = subject.exchanges();
     let last = |client: &&str| all.iter().rfind(|exchange| exchange.caller() == *client);
-    let texts = subject.clients.iter().filter_map(last).map(|it| it.content(&it.call.request));
-    let words = texts.flat_map(|text| text.split(|c: char| !c.is_alphanumeric()));
-    words.chain(subject.operations.iter().map(|op| &*op.key)).map(str::to_owned).collect()
+    let requests = subject.clients.iter().filter_map(last).map(|it| it.content(&it.call.request));
+    let values = requests.flat_map(content::values);
+    values.chain(subject.operations.iter().map(|op| &*op.key)).map(str::to_owned).collect()
 }
 
 /// If an entry was not applied in time, returns the latest leader, and when it last led. A follower usually lags because

@@ -496,3 +496,11 @@ fn an_exited_task_is_blamed_only_if_its_server_neglects_some_work() {
     assert!(!is_blamed(&[call(8, 1)], &[started.clone(), applied]));
     assert!(is_blamed(&[call(8, 1)], &[started]), "it applies nothing");
 }
+
+#[test]
+fn a_clients_keys_are_the_values_of_its_request_and_not_the_names() {
+    let request = r#"{"client":"c-7","seq":12,"op":{"Put":{"value":"log, role","done":true}}}"#;
+    let mut run = Run { calls: vec![call(8, 2)], ..failed(&["C1"]) };
+    run.contents[0] = request.to_owned();
+    assert_eq!(Stops::of(&run).unwrap().keys, ["c-7", "12", "log, role"]);
+}
