@@ -24,11 +24,13 @@ function build(servers) {
       if (from === to) return;
       const length = Math.hypot(toX - x, toY - y);
       const [dx, dy] = [(toX - x) / length, (toY - y) / length];
-      shape("line", {
-        id: `link-${from}-${to}`, class: "link", tabindex: 0, role: "button", "aria-label": `link from S${from} to S${to}`,
+      const id = `link-${from}-${to}`, line = {
         x1: x + 30 * dx - side * dy, y1: y + 30 * dy + side * dx, x2: toX - head * dx - side * dy, y2: toY - head * dy + side * dx,
         "stroke-width": thickness,
-      });
+      };
+      // The gaps of a dashed line take no clicks, so an invisible line lies under it.
+      shape("line", { ...line, class: "underlay", "data-link": id });
+      shape("line", { ...line, id, class: "link", tabindex: 0, role: "button", "aria-label": `link from S${from} to S${to}` });
     });
     shape("circle", { id: `circle-${from}`, class: "server", cx: x, cy: y, r: 24 });
     shape("text", { x, y }).textContent = `S${from}`;
@@ -118,6 +120,9 @@ function draw(state) {
   drawLogs(state.servers);
   const flight = state.links.map((row, from) => row.map((link, to) => (from === to ? [] : drawLink(link, from, to, state))));
   byId("flight").textContent = flight.flat(2).join("\n") || "none";
+  const exits = state.servers.flatMap(({ exit }) => exit ?? []).join("\n");
+  // Only on a change, so that the text can be selected.
+  if (byId("exits").textContent !== exits) byId("exits").textContent = exits;
 }
 
 /// Shows that no more states arrive. The logs stay, but the roles and the calls are no longer true.
@@ -158,7 +163,7 @@ async function post(action) {
 }
 
 async function act({ target, detail }) {
-  const { action, obstacle } = target.dataset;
+  const { action, obstacle } = (byId(target.dataset.link) ?? target).dataset;
   if (obstacle) byId("run").textContent = obstacle;
   if (!action) return;
   const [verb, server] = action.split("/");

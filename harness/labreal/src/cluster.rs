@@ -192,6 +192,7 @@ impl Cluster {
         if process.is_some() {
             return Ok(());
         }
+        self.state.lock().restart(server);
         let mut child = Command::new(&self.options.program)
             .arg("serve")
             .args(self.options.checked.then_some("--no-extensions"))
@@ -321,13 +322,20 @@ impl Cluster {
     /// Fails if a server has exited unexpectedly. The error includes the last line of its log.
     pub fn ensure_running(&self) -> Result<()> {
         for server in self.servers() {
-            let ended =
-                self.processes[server].lock().take_if(|process| process.listener.is_finished());
-            if let Some(process) = ended {
-                bail!(self.reap(server, process)?);
+            // The lock keeps the server from restarting before its exit is recorded.
+            let mut process = self.processes[server].lock();
+            if let Some(ended) = process.take_if(|process| process.listener.is_finished()) {
+                let exit = self.reap(server, ended)?;
+                self.state.lock().servers[server].exit = Some(exit.clone());
+                bail!(exit);
             }
         }
         Ok(())
+    }
+
+    /// Returns `true` if [`ensure_running`](Self::ensure_running) has found that every server exited unexpectedly.
+    pub fn all_have_exited(&self) -> bool {
+        self.state.lock().servers.iter().all(|server| server.exit.is_some())
     }
 
     /// Returns the address on which a server listens for clients, or `None` if the server is down or not ready yet.

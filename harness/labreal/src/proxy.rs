@@ -24,6 +24,14 @@ pub(crate) fn start(state: Shared, from: usize, to: usize) -> Result<SocketAddr>
 }
 
 fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io::Result<()> {
+    let incarnation = state.lock().links[from][to].incarnation;
+    let count = |method: &str, begun, ended| {
+        let traffic = &mut state.lock().links[from][to];
+        if traffic.incarnation == incarnation {
+            let calls = traffic.calls.entry(method.to_owned()).or_default();
+            *calls = (calls.0 + begun, calls.1 + ended);
+        }
+    };
     let (address, _) = state.lock().servers[to].addresses.ok_or(ErrorKind::NotConnected)?;
     let server = &mut net::connect(address, None, TIMEOUT)?;
     caller.get_mut().socket().set_idle_limit(Some(TIMEOUT))?;
@@ -36,7 +44,7 @@ fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io:
             let link = state.lock().link(from, to);
             if is_handshake && link == Link::Lossy { Link::Up } else { link }
         };
-        state.lock().links[from][to].calls.entry(method.clone()).or_default().0 += 1;
+        count(&method, 1, 0);
         let result =
             pass(link(from, to), &frame::encode(number, &[&body])?, server).and_then(|()| {
                 let number = frame::read(server, wire::MAX_MESSAGE, &mut body)?;
@@ -45,7 +53,7 @@ fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io:
         if result.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut) {
             let _ = io::copy(caller, &mut io::sink()); // stay silent until the caller gives up
         }
-        state.lock().links[from][to].calls.entry(method).or_default().1 += 1;
+        count(&method, 0, 1);
         result?;
         is_handshake = false;
     }

@@ -58,13 +58,18 @@ pub(crate) struct Server {
     pub(crate) status: Status,
     /// The last status that any of the server's processes reported. A process can end before it reports one.
     pub(crate) last_status: Status,
+    /// How the server's process exited, if it is down and the cluster did not end it.
+    pub(crate) exit: Option<String>,
 }
 
 #[derive(Clone, Default, Serialize)]
 pub(crate) struct Traffic {
     pub(crate) link: Link,
-    /// For each RPC method, the number of calls started and the number finished.
+    /// For each RPC method, the number of calls that the sender's latest process has started, and the number finished.
     pub(crate) calls: BTreeMap<String, (u64, u64)>,
+    /// The number of processes that the sender has had.
+    #[serde(skip)]
+    pub(crate) incarnation: u64,
 }
 
 impl State {
@@ -76,6 +81,15 @@ impl State {
     pub(crate) fn link(&self, from: usize, to: usize) -> Link {
         let is_isolated = self.isolated.contains(&from) || self.isolated.contains(&to);
         if is_isolated { Link::Cut } else { self.links[from][to].link }
+    }
+
+    /// Forgets how a server's last process ended, and its calls. A proxy holds those until their receiver answers.
+    pub(crate) fn restart(&mut self, server: usize) {
+        self.servers[server].exit = None;
+        for traffic in &mut self.links[server] {
+            traffic.calls.clear();
+            traffic.incarnation += 1;
+        }
     }
 
     /// Records a failure if a server died from a signal that indicates a bug in its own code.

@@ -258,10 +258,8 @@ fn cluster(options: Options, with_page: bool) -> Result<()> {
     while !stop.load(Relaxed) {
         if let Err(error) = cluster.ensure_running() {
             println!("{error}");
-            ensure!(
-                cluster.servers().any(|server| cluster.pid(server).is_some()),
-                "all servers have exited"
-            );
+            // A server that was killed from the page can still be restarted there.
+            ensure!(!cluster.all_have_exited(), "all servers have exited");
         }
         let server = |n| {
             let (pid, address) = cluster.pid(n).zip(cluster.address(n))?;

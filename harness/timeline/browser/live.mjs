@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -138,6 +138,17 @@ try {
   await button("isolate/2").waitFor();
   assert.deepEqual(await cutLinks(), []);
 
+  // All of a dashed arrow takes clicks.
+  await button("cut/0/1").click();
+  await button("repair/0/1").waitFor();
+  const gap = await tab.locator("#link-0-1").evaluate((line) => {
+    const [dash, space] = getComputedStyle(line).strokeDasharray.split(",").map(parseFloat);
+    const { x, y } = line.getPointAtLength(3 * (dash + space) - space / 2).matrixTransform(line.getScreenCTM());
+    return [x, y];
+  });
+  await tab.mouse.click(...gap);
+  await button("cut/0/1").waitFor({ timeout: 1000 * within });
+
   const box = (selector) => tab.locator(selector).boundingBox();
   assert.ok((await box("table")).x > (await box("#cluster")).width, "the table is beside the graph");
   await tab.setViewportSize({ width: 800, height: 768 });
@@ -169,10 +180,32 @@ try {
   const waiting = () => [...document.querySelectorAll("[data-role=leader] th")].map((th) => th.textContent[1])
     .find((n) => document.getElementById("flight").textContent.includes(`S${n} → S${document.querySelector("[data-role=paused] th").textContent[1]}`));
   leader = await (await tab.waitForFunction(waiting)).jsonValue();
+  await tab.locator("#flight", { hasText: "handshake" }).waitFor();
+  assert.match(await tab.innerText("aside"), /A handshake opens a connection/);
   await button(`kill/${leader}`).click();
   await role(leader, "down");
   assert.ok(!(await tab.textContent("#flight")).includes(`S${leader} →`));
-  for (const action of [`resume/${slow}`, `restart/${leader}`]) await button(action).click();
+  // Nor do they return with its next process, which cannot make any while it is isolated.
+  for (const action of [`isolate/${leader}`, `restart/${leader}`]) await button(action).click();
+  await tab.locator(`#servers tr:nth-child(${Number(leader) + 1}):not(.halted)`).waitFor();
+  await tab.locator("#flight", { hasNotText: `S${leader} →` }).waitFor({ timeout: 10_000 });
+  await button("heal").click();
+  await tab.locator("[data-role=follower] th").nth(1).waitFor();
+
+  // A restart that fails says why, even if no other server is running.
+  for (const n of [0, 1, 2]) {
+    await button(`kill/${n}`).click();
+    await role(n, "down");
+  }
+  assert.doesNotMatch(await tab.innerText("#live"), /exited/);
+  renameSync(join(data, "S1"), join(data, "moved"));
+  await button("restart/1").click();
+  await tab.getByRole("alert").filter({ hasText: /^S1 exited .*missing or empty/ }).waitFor();
+  await inspect("failed-restart");
+  rmSync(join(data, "S1"), { recursive: true, force: true });
+  renameSync(join(data, "moved"), join(data, "S1"));
+  await button("heal").click();
+  await tab.locator("#live", { hasNotText: "exited" }).waitFor();
   await tab.locator("[data-role=follower] th").nth(1).waitFor();
   leader = await leaderBut();
 
