@@ -52,7 +52,9 @@ function readFragment(app) {
   clearTimeout(addressRetry);
 
   // A rerun may have replaced the file, and its moments have other numbers.
-  const moment = recording.moments[whole("moment")];
+  // The book names an event of the recording instead, since it does not know the page's moments.
+  const event = whole("event");
+  const moment = event === undefined ? recording.moments[whole("moment")] : recording.moments.find((m) => m.event === event);
   if (moment?.at === t) app.stop(moment);
   else app.goTime(t);
   if (whole("s") < recording.servers) app.server = whole("s");

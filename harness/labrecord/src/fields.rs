@@ -13,9 +13,14 @@ use crate::words::clip;
 /// The names of a service's fields begin with this.
 pub const SERVICE: &str = "service";
 
-/// The `fields` line for a Raft that shows no state at all. It is in a table because handouts move the book's pages,
-/// and rewrite the paths in those tables.
-pub const NO_STATE: &str = include_str!("advice/no_state.tsv").trim_ascii_end();
+/// The book's page on event loops. It is in a table because handouts move the book's pages, and rewrite the paths in
+/// those tables.
+pub const EVENT_LOOPS: &str = include_str!("advice/no_state.tsv").trim_ascii_end();
+
+/// The `fields` line for a Raft that shows no state at all.
+pub const NO_STATE: &str =
+    concat!("none, and no usable view. To get both, see ", include_str!("advice/no_state.tsv"))
+        .trim_ascii_end();
 
 const MOST_LINES: usize = 8;
 

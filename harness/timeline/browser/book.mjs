@@ -1,5 +1,7 @@
 // Reads the built book in headless Chromium: `node book.mjs <folder of the book>`.
 
+/* global app */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -57,6 +59,20 @@ for (const language of ["en", "zh"]) {
     assert.ok(tables.length > 50);
     assert.deepEqual(tables.filter(({ excess }) => excess > 0), []);
   });
+
+  test(`${language}: no sample of a passed test is cut off`, async () => {
+    await open(`${language}/print.html`);
+    const excess = await tab.locator("pre > code", { hasText: "... Passed --" }).evaluateAll((all) => all.map((code) => code.scrollWidth - code.clientWidth));
+    assert.ok(excess.length >= 6);
+    assert.deepEqual(excess.filter(Boolean), []);
+  });
+
+  test(`${language}: the section on fields leads to the page on event loops`, async () => {
+    await open(`${language}/debugging/tools.html`);
+    assert.equal(await tab.locator("main a[href$='event-loops.html']").count(), 1);
+    await tab.click("main a[href$='event-loops.html']");
+    assert.match(await tab.innerText("main"), /Arc<Mutex<Node>>/);
+  });
 }
 
 test("the figures' labels have a contrast of 4.5:1 in every theme", async () => {
@@ -67,6 +83,26 @@ test("the figures' labels have a contrast of 4.5:1 in every theme", async () => 
     const labels = await tab.evaluate(contrasts);
     assert.ok(labels.length > 300);
     assert.deepEqual(labels.filter(({ ratio }) => !(ratio >= 4.5)).sort((a, b) => a.ratio - b.ratio).slice(0, 3), [], theme);
+  }
+});
+
+test("Play opens on the moment that its figure shows", async () => {
+  await open("en/print.html");
+  const figures = await tab.locator("a.play").evaluateAll((links) => links.map(({ href, previousSibling: svg }) => [href, svg.querySelector("title").textContent]));
+  assert.ok(figures.length > 15);
+  for (const [href, title] of new Map(figures)) {
+    await tab.goto("about:blank");
+    await tab.goto(href);
+    await tab.waitForFunction(() => document.documentElement.dataset.ready === "yes");
+    const [, from, to] = href.match(/view=(\d+)\D(\d+)/) ?? [];
+    if (from) {
+      assert.deepEqual(await tab.evaluate(() => [app.view.firstTime, app.view.lastTime].map(Math.round)), [Number(from), Number(to)], href);
+    } else {
+      // A figure of logs has a title such as "S0★ T2: 1 2; S1✗ T2: 1 2;".
+      const drawn = [...title.matchAll(/S\d(\S?) T\d+:/g)].map(([, sign]) => ({ "★": "●", "?": "◐", "✗": "✝" }[sign] ?? "○"));
+      const shown = (await tab.locator("#logs th:has(button)").allTextContents()).map((name) => name[2]);
+      assert.deepEqual(shown, drawn, href);
+    }
   }
 });
 

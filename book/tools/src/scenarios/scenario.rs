@@ -39,7 +39,7 @@ const MOMENT: &str = "moment";
 /// An instant of a run. It is identified by its last event, because several events can have the same time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Instant {
-    event: usize,
+    pub(crate) event: usize,
     pub(crate) at: Micros,
 }
 

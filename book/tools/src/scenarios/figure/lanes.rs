@@ -53,7 +53,7 @@ pub(crate) fn lanes(run: &Run, windows: &[RangeInclusive<Micros>]) -> String {
         top = stretch.bottom() + GAP;
     }
     let (from, to) = windows.first().map_or((0, 0), |first| (*first.start(), *first.end()));
-    let moment = format!("t={from}&amp;view={from}-{to}");
+    let moment = format!("t={from}&amp;view={from}_{to}");
     svg.finish((width(run), top - GAP + 4), title.trim_end(), &moment)
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn logs(run: &Run, then: Instant) -> String {
         }
         y += ROW;
     }
-    let moment = format!("t={}", then.at);
+    let moment = format!("t={}&amp;event={}", then.at, then.event);
     svg.finish((width, y - ROW + BOX + 4), title.trim_end(), &moment)
 }
 
