@@ -83,12 +83,13 @@ pub fn page_with(run: &Run, analysis: &impl Serialize, other: Option<&Run>) -> S
         .replace("{{headline}}", &escape(headline))
 }
 
-/// Adds the servers' fields to the page of a run that has none. This is much faster than rendering the run again.
-/// Returns `None` if the text is not such a page.
-pub fn with_fields(page: &str, fields: &[Field]) -> Option<String> {
+/// Adds the servers' fields and their note to the page of a run that has neither. This is much faster than rendering
+/// the run again. Returns `None` if the text is not such a page.
+pub fn with_fields(page: &str, fields: &[Field], note: Option<&str>) -> Option<String> {
     const RUN: &[u8] = br#"{"run":{"#;
-    let (old, fields) = (data_of_page(page).ok()?, serde_json::to_vec(fields).ok()?);
-    let new = [RUN, br#""fields":"#, &fields, b",", old.strip_prefix(RUN)?].concat();
+    let (old, fields) = (data_of_page(page).ok()?, serde_json::to_string(fields).ok()?);
+    let added = format!(r#""fields":{fields},"fields_note":{},"#, json!(note));
+    let new = [RUN, added.as_bytes(), old.strip_prefix(RUN)?].concat();
     Some(page.replacen(packed_data(page)?, &pack(&new), 1))
 }
 

@@ -87,14 +87,17 @@ pub struct Run {
     /// The fields that the servers of all groups print in their `Debug`. Only failed runs have them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<Field>,
+    /// Why `fields` has none of the servers' state, and how to get it. `None` if it has, or if they were not read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fields_note: Option<String>,
 }
 
 impl Run {
     /// The current format version. It changes whenever a field's name or meaning changes.
     ///
-    /// Version 2 differs only in that it has no `fields`. Version 1 also has no groups, tracks or extensions, and its
-    /// servers always run Raft.
-    pub const VERSION: u32 = 3;
+    /// Version 3 differs only in that it has no `fields_note`, and version 2 has no `fields` either. Version 1 also has no
+    /// groups, tracks or extensions, and its servers always run Raft.
+    pub const VERSION: u32 = 4;
 
     /// Returns the track with this name, creating it if necessary. Tracks are drawn in creation order.
     pub fn track(&mut self, name: &str) -> &mut Track {

@@ -181,7 +181,7 @@ fn a_term_that_cannot_be_read_is_left_out() {
 
 #[test]
 fn only_a_raft_with_neither_a_view_nor_fields_is_sent_to_the_book() {
-    const PAGE: &str = "raft/book/en/3a.md#keeping-an-event-loops-state-visible";
+    const PAGE: &str = "raft/book/en/event-loops.md";
     let asks = (ASKS, "yes");
     for (variables, is_sent) in [
         (&[asks, (DEBUG, "handle")][..], true),
@@ -194,7 +194,9 @@ fn only_a_raft_with_neither_a_view_nor_fields_is_sent_to_the_book() {
         let report = printed(fails(LAB, variables, |cluster| blame_the_leader(cluster)));
         let line = format!("none, and no usable view. To get both, see {PAGE}");
         assert_eq!(section(&report, "fields") == [line], is_sent, "{variables:?}: {report}");
-        assert_eq!(report.matches("3a.md").count(), usize::from(is_sent), "{report}");
+        assert_eq!(report.matches(PAGE).count(), usize::from(is_sent), "{report}");
+        let note = page_of(&report).fields_note.unwrap_or_default();
+        assert_eq!(note.ends_with(PAGE), is_sent, "{variables:?}: {note}");
     }
 }
 
@@ -203,7 +205,7 @@ fn without_state<S: FnOnce()>(run: S) -> std::process::Output {
 }
 
 #[test]
-fn a_services_report_does_not_cite_the_page_of_3a() {
+fn a_services_report_does_not_cite_the_page_on_event_loops() {
     let scenario = |world: &World| {
         let (conditions, service) =
             (Conditions::reliable(), ServiceKind::Tester { snapshots: false });
@@ -212,7 +214,7 @@ fn a_services_report_does_not_cite_the_page_of_3a() {
     };
     let test = Test::new("self", "a service").solution(&["raft", "kvraft"]).kit(&RAFT);
     let report = printed(without_state(|| test.run(scenario)));
-    assert!(report.contains("  timeline ") && !report.contains("3a.md"), "{report}");
+    assert!(report.contains("  timeline ") && !report.contains("event-loops.md"), "{report}");
 }
 
 #[test]
@@ -236,7 +238,7 @@ fn the_fields_of_the_reference_fit_in_eight_lines() {
 }
 
 #[test]
-fn a_bad_debug_changes_nothing() {
+fn a_bad_debug_changes_only_the_timelines_note() {
     let outcome = |debug| {
         let scratch = tempfile::tempdir().unwrap();
         let records = scratch.path().join("records.jsonl");
@@ -247,10 +249,23 @@ fn a_bad_debug_changes_nothing() {
             serde_json::from_str(&fs::read_to_string(records).unwrap()).unwrap();
         (page_of(&report), report, record.trace, record.verdict)
     };
-    let missing = outcome("missing");
+    let mut missing = outcome("missing");
+    let note = missing.0.fields_note.take().unwrap();
+    assert!(note.contains("prints nothing") && note.ends_with("#your-own-fields"), "{note}");
     assert!(missing.0.fields.is_empty() && section(&missing.1, "fields").is_empty());
-    for debug in ["huge", "panics", "recurses", "writes", "spins", "sleeps", "crawls"] {
-        let bad = outcome(debug);
+    // On a slow machine, a long text reaches the time limit first. A stack overflow leaves no note.
+    for (debug, causes) in [
+        ("huge", &["16 MiB", "too long"][..]),
+        ("panics", &["panics"]),
+        ("recurses", &[""]),
+        ("writes", &["16 MiB", "too long"]),
+        ("spins", &["too long"]),
+        ("sleeps", &["waits"]),
+        ("crawls", &["too long"]),
+    ] {
+        let mut bad = outcome(debug);
+        let note = bad.0.fields_note.take().unwrap_or_default();
+        assert!(causes.iter().any(|cause| note.contains(cause)), "{debug}: {note}");
         assert_eq!(bad.1, missing.1, "{debug}");
         assert!(bad == missing, "{debug}");
     }

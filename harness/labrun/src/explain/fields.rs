@@ -14,7 +14,7 @@ use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker::{self, Link};
 use labworld::World;
 use labworld::choices::Choices;
-use labworld::fields::Sampler;
+use labworld::fields::{Broken, Sampler};
 use labworld::report::Attachment;
 
 use crate::output::artefacts;
@@ -28,6 +28,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// The limit on the CPU time of one step, including its samples.
 const PATIENCE: Duration = Duration::from_millis(250);
+
+const HOW_TO_PRINT: &str = "book/en/src/debugging/tools.md#your-own-fields";
 
 /// A replay that has yet to be made.
 pub(crate) struct Sampling {
@@ -46,27 +48,44 @@ pub(crate) struct Sampling {
 }
 
 impl Sampling {
-    /// Replays the run. If the servers have fields, adds them to the timeline. Sends the failure again, with them or
-    /// with the way to get them.
+    /// Replays the run. Adds the servers' fields, or the way to get them, to the timeline and to the failure, which it
+    /// sends again.
     pub(crate) fn complete(mut self, mut failed: Failed, link: &Link) {
         link.send(&Event::Failed(Box::new(Failed {
             pending: Some(Pending::Fields),
             ..failed.clone()
         })));
         let _muted = worker::mute();
-        let Some(fields) = self.replay().map(|sampler| sampler.finish()) else { return };
-        if !fields.is_empty()
-            && let Some(text) = labpage::with_fields(&self.page.text, &fields)
-        {
+        let sampled = self.replay().map(|sampler| sampler.finish());
+        let (fields, cause) = match &sampled {
+            Some(Ok(fields)) if fields::has_state(fields) => (&fields[..], None),
+            Some(Ok(fields)) => (&fields[..], Some("prints nothing that changes in this run")),
+            Some(Err(Broken::Panic)) => (&[][..], Some("panics")),
+            Some(Err(Broken::SideEffect)) => (&[][..], Some("waits, or affects the run")),
+            Some(Err(Broken::TooLong)) => (&[][..], Some("prints more than 16 MiB")),
+            None => (&[][..], Some("takes too long, or changes the run")),
+        };
+        let note = cause.map(|cause| self.note(cause));
+        if let Some(text) = labpage::with_fields(&self.page.text, fields, note.as_deref()) {
             self.page.text = text;
             artefacts::write(&self.case.name, self.seed, [&self.page].into_iter());
         }
-        failed.record.details.fields = if self.lacks_view && !fields::has_state(&fields) {
+        failed.record.details.fields = if self.lacks_view && cause.is_some() {
             Some(fields::NO_STATE.to_owned())
         } else {
-            self.blamed.and_then(|blamed| fields::summary(&fields, &blamed, &self.keys))
+            self.blamed.and_then(|blamed| fields::summary(fields, &blamed, &self.keys))
         };
         link.send(&Event::Failed(Box::new(failed)));
+    }
+
+    /// Returns the timeline's note for a `Debug` that shows no state. `cause` says what it does instead.
+    fn note(&self, cause: &str) -> String {
+        let remedy = if self.lacks_view {
+            format!("There is no usable view either. To get both, see {}", fields::EVENT_LOOPS)
+        } else {
+            format!("To get fields, see {HOW_TO_PRINT}")
+        };
+        format!("Your Debug {cause}. {remedy}")
     }
 
     #[expect(clippy::disallowed_methods, reason = "a thread and a channel outside the run")]

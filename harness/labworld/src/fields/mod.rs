@@ -18,7 +18,7 @@ use labrt::node::Node;
 use labrt::sim;
 use parking_lot::Mutex;
 
-use self::server::{Broken, Server};
+use self::server::Server;
 
 /// The bytes that a step earns for the blamed server, and again for all the others together.
 const BYTES_PER_STEP: i64 = 200;
@@ -37,6 +37,15 @@ const FOCUS: Micros = 1_000;
 pub enum Layer {
     Raft,
     Service,
+}
+
+/// What a `Debug` did that ended the sampling.
+#[derive(Debug, Clone, Copy)]
+pub enum Broken {
+    Panic,
+    /// It tried to wait, or to affect the run in another way.
+    SideEffect,
+    TooLong,
 }
 
 /// One incarnation of a server. The methods are called inside [`sim::observe`].
@@ -62,8 +71,7 @@ struct Samples {
     running: Vec<Server>,
     /// The fields of the incarnations that have crashed.
     past: Vec<Field>,
-    /// Whether a `Debug` has panicked, has tried to affect the run, or has printed too much.
-    is_broken: bool,
+    broken: Option<Broken>,
 }
 
 impl Sampler {
@@ -84,11 +92,16 @@ impl Sampler {
         self.0.lock().running.push(Server::new(node.clone(), source, micros(sim::elapsed())));
     }
 
-    /// Returns the fields after the run has ended. There are none if a `Debug` was broken.
-    pub fn finish(&self) -> Vec<Field> {
-        let Samples { running, past, now, is_broken: false, .. } = &mut *self.0.lock() else {
-            return Vec::new();
-        };
+    /// Returns the fields after the run has ended.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a `Debug` was broken.
+    pub fn finish(&self) -> Result<Vec<Field>, Broken> {
+        let Samples { running, past, now, broken, .. } = &mut *self.0.lock();
+        if let Some(broken) = *broken {
+            return Err(broken);
+        }
         let last = running.drain(..).flat_map(|server| server.finish(*now, false));
 
         // Join the incarnations of each server.
@@ -102,7 +115,7 @@ impl Sampler {
             }
         }
         split::remove_struct_names(&mut fields);
-        fields
+        Ok(fields)
     }
 }
 
@@ -127,9 +140,9 @@ impl Observer for Sampler {
 
 impl Samples {
     fn after_step(&mut self, node: &Node) {
-        if !self.is_broken {
+        if self.broken.is_none() {
             self.note_activity(node);
-            self.is_broken = self.take().is_err();
+            self.broken = self.take().err();
         }
     }
 

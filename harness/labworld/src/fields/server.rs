@@ -11,7 +11,7 @@ use labrt::node::{Clock, Node};
 use labrt::sim::{self, ObserveError};
 
 use super::split::{self, LOCKED};
-use super::{Layer, Source};
+use super::{Broken, Layer, Source};
 
 /// The longest `Debug` text, in bytes. A command of a megabyte takes up to five.
 const LONGEST: usize = 16 << 20;
@@ -19,9 +19,6 @@ const LONGEST: usize = 16 << 20;
 /// What it costs to take a sample, and to compare one field, in bytes of text that take as long.
 const SAMPLE_COST: usize = 100;
 const FIELD_COST: usize = 50;
-
-/// A `Debug` has panicked, has tried to affect the run, or has printed too much.
-pub(super) struct Broken;
 
 pub(super) struct Server {
     pub(super) node: Node,
@@ -92,10 +89,12 @@ impl Server {
             catch_unwind(AssertUnwindSafe(|| self.source.describe(layer, &mut text)))
         }) {
             Some(Ok(())) => Ok(text.0),
-            Some(Err(why)) if why.downcast_ref() == Some(&ObserveError::Unavailable) => {
-                Ok(LOCKED.to_owned())
-            }
-            _ => Err(Broken),
+            Some(Err(why)) => match why.downcast_ref() {
+                Some(ObserveError::Unavailable) => Ok(LOCKED.to_owned()),
+                Some(_) => Err(Broken::SideEffect),
+                None => Err(why.downcast_ref().copied().unwrap_or(Broken::Panic)),
+            },
+            None => Err(Broken::SideEffect),
         }
     }
 
@@ -182,7 +181,7 @@ struct Text(String);
 impl fmt::Write for Text {
     fn write_str(&mut self, piece: &str) -> fmt::Result {
         if self.0.len() + piece.len() > LONGEST {
-            resume_unwind(Box::new(Broken));
+            resume_unwind(Box::new(Broken::TooLong));
         }
         self.0.push_str(piece);
         Ok(())

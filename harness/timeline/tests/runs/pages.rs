@@ -67,19 +67,21 @@ fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
     assert_eq!(serde_json::to_value(&run).unwrap(), json);
     assert_eq!(run_of_file(&page(&run, &Postmortem::of(&run))).unwrap(), run);
 
-    let later = run_of_file(&stored.replace("\"version\":2", "\"version\":4")).unwrap_err();
-    assert_eq!(later.to_string(), "it has version 4, but this program reads 1 to 3");
+    let later = run_of_file(&stored.replace("\"version\":2", "\"version\":5")).unwrap_err();
+    assert_eq!(later.to_string(), "it has version 5, but this program reads 1 to 4");
 }
 
-/// Never regenerate `version-3.json` either.
+/// Never regenerate these files either.
 #[test]
-fn a_stored_run_keeps_its_fields() {
-    let stored = include_str!("version-3.json");
-    let run: Run = run_of_file(stored).unwrap();
-    let json: serde_json::Value = serde_json::from_str(stored).unwrap();
-    assert_eq!(serde_json::to_value(&run).unwrap(), json);
+fn a_stored_run_keeps_its_fields_and_their_note() {
+    for stored in [include_str!("version-3.json"), include_str!("version-4.json")] {
+        let run: Run = run_of_file(stored).unwrap();
+        let json: serde_json::Value = serde_json::from_str(stored).unwrap();
+        assert_eq!(serde_json::to_value(&run).unwrap(), json);
 
-    let without = page(&Run { fields: Vec::new(), ..run.clone() }, &Postmortem::of(&run));
-    let with = labpage::with_fields(&without, &run.fields).unwrap();
-    assert_eq!(run_of_file(&with).unwrap(), run);
+        let without = Run { fields: Vec::new(), fields_note: None, ..run.clone() };
+        let without = page(&without, &Postmortem::of(&run));
+        let with = labpage::with_fields(&without, &run.fields, run.fields_note.as_deref());
+        assert_eq!(run_of_file(&with.unwrap()).unwrap(), run);
+    }
 }
