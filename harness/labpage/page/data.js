@@ -94,6 +94,7 @@ class Recording {
     this.subjects = new Set(run.events.filter(({ what }) => what.log?.topic === "subject").map(({ what }) => what.log.text));
     this.moments = collectMoments(this);
     this.steps = this.moments.filter((m) => m.kind === "step").sort((a, b) => a.step - b.step);
+    this.stuck = this.steps.filter((step) => step.isStuck);
     this.violations = this.moments.filter((m) => m.kind === "violation");
     this.faults = this.moments.filter((m) => m.fault);
     this.maxFlight = this.messages.reduce((most, m) => Math.max(most, (m.lastArrival ?? m.sent) - m.sent), 0);

@@ -1,18 +1,19 @@
 // @ts-check
 // The list of events, and the search.
 
-/* global $, describeLeg, link, make, number, partition, seconds */
+/* global $, describeLeg, link, make, number, partition, seconds, whyNoFields */
 /* exported drawEvents, goMatch, matching, momentRow, plain, showRow */
 
 /** How many events are listed before the cursor, and after it. */
 const AROUND = { events: 25, matches: 100 };
 
 /**
- * The page prints a field as `term 3`, `term: 3` or `term = 3`, depending on its room. A search ignores that difference.
+ * The page prints a field as `term 3`, `term: 3` or `term = 3`, depending on its room, and a hint calls `match_index`
+ * `matchIndex`. A search ignores these differences.
  * @param {string} text
  */
 function plain(text) {
-  return text.toLowerCase().replace(/[\s{}":,;=]+/g, " ");
+  return text.toLowerCase().replaceAll("_", "").replace(/[\s{}":,;=]+/g, " ");
 }
 
 /**
@@ -144,7 +145,7 @@ function drawEvents(app) {
  * @param {Moment[]} listed
  */
 function countMatches(app, listed) {
-  if (!listed.length) return "Nothing found.";
+  if (!listed.length) return `Nothing found. ${whyNoFields(app.recording)}`.trim();
   const position = listed.indexOf(app.selected) + 1;
   const hidden = search(app).length - listed.length;
   const count = `${position ? `${number(position)} of ` : ""}${number(listed.length)} found`;

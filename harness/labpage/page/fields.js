@@ -1,8 +1,8 @@
 // @ts-check
 // The panel with the servers' own fields, as their `Debug` prints them.
 
-/* global $, link, make, matching, partition, plain, seconds */
-/* exported describeField, drawFields, indexFields */
+/* global $, AT_ONCE, link, make, matching, partition, plain, seconds */
+/* exported describeField, drawFields, indexFields, whyNoFields */
 
 /** @typedef {{ after: number, at: number, term: number | null, value: string | null }} FieldChange */
 
@@ -64,14 +64,38 @@ function sampledUntil(fields, t) {
   return fields.reduce((until, field) => Math.min(until, fieldAt(field, t).next?.after ?? field.until ?? Infinity), Infinity);
 }
 
+/**
+ * Returns the change that ended the last gap in the samples of a server's fields, up to a time. A shorter gap than
+ * `AT_ONCE` is a single step, during which the server held its lock.
+ * @param {Field[]} fields
+ * @param {number} t
+ * @returns {FieldChange | undefined}
+ */
+function lastGap(fields, t) {
+  const ends = fields.flatMap(({ changes }) => changes.findLast(({ after, at }) => at <= t && at - after > AT_ONCE) ?? []);
+  return ends.sort((a, b) => a.at - b.at).at(-1);
+}
+
+/**
+ * Says why a run has no fields with state, and how to get them. Returns an empty text if it has some.
+ * @param {Recording} recording
+ */
+function whyNoFields({ run, fields, isRaft }) {
+  if (fields.length) return run.fields_note ?? "";
+  if (!isRaft) return "This run has no fields: only Labs 3 to 6 record them.";
+  if (!run.verdict) return "This run has no fields, because it passed. Only a failed run records them.";
+  const unknown = "The replay that reads them was not made, or it crashed. Rerun the test with cargo test, and check that your Debug does not call itself.";
+  return `This run has no fields. ${run.fields_note ?? unknown}`;
+}
+
 /** @param {Field} field */
 function isConstant({ changes }) {
   return changes.every(({ value }) => value === null || value === changes[0].value);
 }
 
 /**
- * Returns a test for whether the report names a field, as `matchIndex` names `followers[S2].match_index`, or names the
- * key under which a service has it.
+ * Returns a function that finds the word by which the report names a field, as `matchIndex` names
+ * `followers[S2].match_index`. That can also be the key under which a service has it.
  * @param {App} app
  */
 function namedByReport({ recording: { run, culprit } }) {
@@ -80,7 +104,7 @@ function namedByReport({ recording: { run, culprit } }) {
   // Single words, such as `term` and `log`, are in every report.
   const names = new Set(text.match(/\b[a-z]+(?:[A-Z_][a-z]+)+\b/g)?.map(letters));
   const key = culprit && `[${JSON.stringify(culprit.key)}]`;
-  return (/** @type {Field} */ { name }) => name.split(/\W+/).some((part) => names.has(letters(part))) || (!!key && name.includes(key));
+  return (/** @type {Field} */ { name }) => name.split(/\W+/).find((part) => names.has(letters(part))) ?? (key && name.includes(key) ? key : undefined);
 }
 
 /**
@@ -91,6 +115,21 @@ function dateOfChange({ after, at, term }) {
   const truncated = (/** @type {number} */ t) => seconds(t - t % 1000, 3);
   return `${at - after < 1000 ? "" : truncated(after).replace(" s", "-")}${truncated(at)}${term === null ? "" : ` T${term}`}`;
 }
+
+/**
+ * Formats when a field last changed. In a later gap it may have changed and changed back, so the date includes that.
+ * @param {FieldChange} change
+ * @param {FieldChange} [gap] See `lastGap`.
+ */
+function dateOfValue(change, gap) {
+  if (change.value === null || !(gap?.at > change.at)) return dateOfChange(change);
+  const times = dateOfChange({ ...gap, after: change.after, term: null });
+  if (change.term === null || gap.term === null) return times;
+  return `${times} T${change.term}${gap.term === change.term ? "" : `-T${gap.term}`}`;
+}
+
+/** @type {number} The server whose fields were last listed first. */
+let listedServer;
 
 /** @type {{id: string, top: number}} The row that was clicked, and its place in the window. The next frame keeps it there. */
 let clickedRow;
@@ -138,9 +177,9 @@ function linkToChange(app, field, change, text, role) {
  * @param {App} app
  * @param {Field} field
  * @param {boolean} isNamed
- * @param {number} sampled See `sampledUntil`.
+ * @param {{until: number, gap?: FieldChange}} samples See `sampledUntil` and `lastGap`.
  */
-function fieldRows(app, field, isNamed, sampled) {
+function fieldRows(app, field, isNamed, { until, gap }) {
   const { n, previous, latest, next } = fieldAt(field, app.t);
   const isChosen = field.name === app.field;
   const name = fieldLink(field, "", "name", () => {
@@ -151,14 +190,14 @@ function fieldRows(app, field, isNamed, sampled) {
   const words = (/** @type {string} */ part) => part.split(/(?<=_)|(?=\[)/).flatMap((word) => [word, make("wbr")]);
   name.append(...field.name.split(/(?<=\.)/).map((part) => make("span", "", ...words(part))));
   name.setAttribute("aria-expanded", String(isChosen));
-  const known = Math.max(sampled, latest?.at);
+  const known = Math.max(until, latest?.at);
   const doubt = known < app.t ? make("div", "hint", `last seen at ${seconds(known, 3)}`) : "";
   const back = linkToChange(app, field, latest?.at < app.t ? latest : previous, "◀", "previous");
   const forward = linkToChange(app, field, next, "▶", "next");
   const rows = [make("tr", isNamed ? "field named" : "field",
     make("th", "", name),
     make("td", latest?.at === app.t ? "changed" : "", make("div", isChosen ? "" : "clamped", latest?.value ?? "(none)"), doubt),
-    make("td", "when", latest ? dateOfChange(latest) : ""),
+    make("td", "when", latest ? dateOfValue(latest, gap) : ""),
     make("td", "steps", back, forward))];
   rows[0].dataset.field = idOfRow(field);
   if (!isChosen || field.server !== app.server) return rows;
@@ -171,47 +210,67 @@ function fieldRows(app, field, isNamed, sampled) {
 }
 
 /**
- * Lists the fields of every server in the selected server's group, beginning with that server.
+ * Returns a table with some of a server's fields.
+ * @param {App} app
+ * @param {number} server
+ * @param {string} heading
+ * @param {Field[]} fields
+ * @param {(field: Field) => string | undefined} wordOf See `namedByReport`.
+ */
+function fieldTable(app, server, heading, fields, wordOf) {
+  const all = app.recording.fields.filter((field) => field.server === server), gap = lastGap(all, app.t);
+  // Raft and its service have separate locks.
+  const [ofRaft, ofService] = [false, true].map((layer) => sampledUntil(all.filter((field) => field.isOfService === layer), app.t));
+  const rows = fields.flatMap((field) => fieldRows(app, field, !!wordOf(field), { until: field.isOfService ? ofService : ofRaft, gap }));
+  const columns = make("colgroup", "", ...["name", "value", "when", "steps"].map((name) => make("col", name)));
+  return make("table", "facts fields mono", make("caption", "", `${app.recording.name(server)}: ${heading}`), columns, ...rows);
+}
+
+/**
+ * Lists the fields of every server in the selected server's group, beginning with that server. If the report names a
+ * field that only other servers have, theirs come even before that.
  * @param {App} app
  */
 function drawFields(app) {
   const { recording } = app;
   const panel = $("fields");
-  if (!recording.fields.length) {
-    const advice = "No fields were recorded. A failed test records what the Debug of your Raft and your service prints, unless it panics, waits, takes too long or prints too much.";
-    return panel.replaceChildren(make("p", "hint", advice));
-  }
+  if (!recording.fields.length) return panel.replaceChildren(make("p", "advice", whyNoFields(recording)));
   const focus = panel.contains(document.activeElement) ? document.activeElement.getAttribute("data-focus") : undefined;
   /** @type {number[]} */
   const members = app.group.members;
   const valueOf = (/** @type {Field} */ field) => fieldAt(field, app.t).latest?.value;
   // The clicked row stays, even if its field is not chosen any more.
   const isKept = (/** @type {Field} */ field) => field.name === app.field || idOfRow(field) === clickedRow?.id;
-  const present = recording.fields.filter((field) => members.includes(field.server) && (valueOf(field) || isKept(field)));
-  const isNamed = namedByReport(app);
+  const wordOf = namedByReport(app), ofGroup = recording.fields.filter((field) => members.includes(field.server));
+  // If nobody has a named field any more, as after its leader has stepped down, the last ones stay.
+  const shownWords = new Set(ofGroup.filter(valueOf).map(wordOf));
+  const isMissed = (/** @type {Field} */ field) => wordOf(field) && !shownWords.has(wordOf(field)) && fieldAt(field, app.t).latest;
+  const present = ofGroup.filter((field) => valueOf(field) || isKept(field) || isMissed(field));
   const found = matching(present, app.query, (field) => plain(`${field.node} ${field.name} ${valueOf(field) ?? ""}`));
   // A search for something else must not empty the tab.
   const listed = found.length ? present.filter((field) => isKept(field) || found.includes(field)) : present;
   // A service's fields are few, and matter more unless Raft has broken a rule.
   const blamesRaft = !!recording.story.blamed && recording.story.blamed.rule !== "clients";
-  const rank = (/** @type {Field} */ field) => (isNamed(field) ? 0 : 1 + 2 * Number(field.isOfService === blamesRaft) + Number(isConstant(field)));
+  const rank = (/** @type {Field} */ field) => (wordOf(field) ? 0 : 1 + 2 * Number(field.isOfService === blamesRaft) + Number(isConstant(field)));
 
-  const tables = members.toSorted((a, b) => Number(b === app.server) - Number(a === app.server)).map((server) => {
-    const own = listed.filter((field) => field.server === server).sort((a, b) => rank(a) - rank(b));
+  const ownWords = new Set(listed.filter((field) => field.server === app.server).map(wordOf));
+  const raised = listed.filter((field) => wordOf(field) && !ownWords.has(wordOf(field)));
+  const tables = [...Map.groupBy(raised, ({ server }) => server)].map(([server, own]) => fieldTable(app, server, "the fields that the report names", own, wordOf));
+  for (const server of members.toSorted((a, b) => Number(b === app.server) - Number(a === app.server))) {
+    const own = listed.filter((field) => field.server === server), rest = own.filter((field) => !raised.includes(field));
+    if (own.length && !rest.length) continue;
     const lack = present.some((field) => field.server === server) ? "no field matches the search" : "no fields at this moment";
-    const heading = make("caption", "", `${recording.name(server)}: ${own.length ? "each value, and its last observed change" : lack}`);
-    const columns = make("colgroup", "", ...["name", "value", "when", "steps"].map((name) => make("col", name)));
-    // Raft and its service have separate locks.
-    const [ofRaft, ofService] = [false, true].map((layer) => sampledUntil(recording.fields.filter((field) => field.server === server && field.isOfService === layer), app.t));
-    const rows = own.flatMap((field) => fieldRows(app, field, isNamed(field), field.isOfService ? ofService : ofRaft));
-    return make("table", "facts fields mono", heading, columns, ...rows);
-  });
+    tables.push(fieldTable(app, server, own.length ? "each value, and when it last changed" : lack, rest.sort((a, b) => rank(a) - rank(b)), wordOf));
+  }
   const notes = [
+    whyNoFields(recording),
     app.query.trim() && (found.length ? "Only the fields that match the search are listed (Esc)." : "No field matches the search, so all are listed."),
-    listed.some(isNamed) && "The report names the marked fields.",
+    listed.some(wordOf) && "The report names the marked fields.",
   ];
   const content = make("div", "", make("p", "hint", notes.filter(Boolean).join(" ")), ...tables);
   panel.replaceChildren(content);
+  if (listedServer !== app.server) panel.scrollTop = 0;
+  listedServer = app.server;
 
   const focused = [...panel.querySelectorAll("a")].find((a) => a.dataset.focus === focus);
   focused?.focus({ preventScroll: true });

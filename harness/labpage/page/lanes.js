@@ -104,17 +104,22 @@ class Lanes {
     c.lineWidth = 1;
     const first = Math.max(0, Math.floor(view.firstTime / step) * step);
     const inFold = (t) => t > view.axis.folds[partition(view.axis.folds, (fold) => fold.to > t)]?.from;
+    let ticks = [];
     for (let t = first, n = 0; t <= last && n < 20000; n++) {
-      const x = view.x(t);
-      if (x >= LEFT && !inFold(t)) {
-        c.strokeStyle = colours.line;
-        this.line(x, 16, x, this.bottom);
-        const label = t >= 1e6 || step >= 1e5 ? seconds(t, Math.max(0, Math.min(6, 6 - Math.floor(Math.log10(step))))) : `${(t / 1e3).toFixed(Math.max(0, Math.min(3, 3 - Math.floor(Math.log10(step)))))} ms`;
-        this.text(label, x + 3, row.y + 9, { colour: colours.dim });
-      }
+      if (view.x(t) >= LEFT && !inFold(t)) ticks.push(t);
       t += step;
       const fold = view.axis.folds[partition(view.axis.folds, (f) => f.to > t)];
       if (fold && t > fold.from) t = Math.ceil(fold.to / step) * step;
+    }
+    // Folds can hide the round times. Other times at even distances are better than none.
+    const isSparse = ticks.length < 3, unit = 10 ** Math.floor(Math.log10(isSparse ? Math.max(1, step / 100) : step));
+    if (isSparse) ticks = [0.1, 0.3, 0.5, 0.7, 0.9].map((part) => Math.round(view.t(LEFT + part * (view.width - LEFT)) / unit) * unit).filter((t) => t >= 0);
+    const digits = (most) => clamp(most - Math.round(Math.log10(unit)), 0, most);
+    c.strokeStyle = colours.line;
+    for (const t of ticks) {
+      const x = view.x(t);
+      this.line(x, 16, x, this.bottom);
+      this.text(t >= 1e6 || unit >= 1e5 ? seconds(t, digits(6)) : `${(t / 1e3).toFixed(digits(3))} ms`, x + 3, row.y + 9, { colour: colours.dim });
     }
   }
 

@@ -26,17 +26,23 @@ function describeTask({ server, holds, wants, what, at }, tasks) {
   return [...holds.map((line) => `holds the lock taken at ${line}`), `waits at ${at} for ${wanted}`];
 }
 
+/// Returns the waits that block a server, unless the holder of a lock explains them.
+function unexplainedWaits({ blocked, stuck }) {
+  return blocked.length ? [] : stuck;
+}
+
 function drawLocks({ recording }) {
+  const stuck = unexplainedWaits(recording).map(({ at, text }) => make("li", "task holder", make("span", "who", `stuck since ${seconds(at)}`), make("div", "", text)));
   const list = make("ul", "list");
   for (const waiting of recording.waiting) {
     const { server, task, count, holds } = waiting, lines = describeTask(waiting, recording.waiting);
     const name = make("span", "who", `${recording.name(server)} ${task}${count > 1 ? ` ×${count}` : ""}`);
     list.append(make("li", holds.length ? "task holder" : "task", name, ...lines.map((line) => make("div", "", line))));
   }
-  $("locks").replaceChildren(list, make("p", "hint", "Tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."));
+  $("locks").replaceChildren(make("ul", "list", ...stuck), make("p", "hint", "All tasks that were waiting when the run ended. An idle task normally waits for a condition variable or a message."), list);
 }
 
-/// Marks the periods in which a server held its lock, and the lines at which its tasks are deadlocked.
+/// Marks the periods in which a server held its lock or was stuck, and the lines at which its tasks are deadlocked.
 function drawHeldLocks(lanes, server, y) {
   const { c, view, recording } = lanes;
   const style = { colour: colours.bad, back: colours["bad-back"], rank: RANK.event };
@@ -47,10 +53,12 @@ function drawHeldLocks(lanes, server, y) {
     lanes.text(text, x, y, { ...style, size: 12, bold: true, align: "right", max: x - LEFT });
   }
   c.strokeStyle = colours.bad;
-  for (const { from, to } of recording.states.tracks[server].locked) {
+  const wait = unexplainedWaits(recording).find((step) => step.server === server);
+  const stuck = wait ? [{ from: wait.at, to: recording.end, text: `stuck since ${seconds(wait.at)}` }] : [];
+  for (const { from, to, text = "lock held" } of [...stuck, ...recording.states.tracks[server].locked]) {
     const [a, b] = lanes.extent(from, to);
     if (b - a < 3) continue;
     c.strokeRect(a, y - 11, b - a, 22);
-    lanes.text("lock held", (a + b) / 2, y, { ...style, align: "center", max: b - a - 8 });
+    lanes.text(text, (a + b) / 2, y, { ...style, align: "center", max: b - a - 8 });
   }
 }

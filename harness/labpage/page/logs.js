@@ -34,7 +34,7 @@ function drawLogs(app) {
   section.append(make("h2", "", `logs${app.group.name && ` of ${app.group.name}`} `, make("small", "", `${seconds(app.t)}${conflict ? `, first conflict at i${conflict}` : ""}`)));
   const unseen = states.filter(({ seen }) => seen.kind !== "current");
   if (!unseen.length && states.every((e) => lastOf(e.memory).index === 0)) section.append(make("p", "hint", "All logs are empty."));
-  const columns = indexes(app, states, conflicts);
+  const differences = firstDifferences(app.server, states), columns = indexes(app, states, conflicts, differences);
   const head = make("tr", "", make("th"), ...columns.map((i) => make("th", i ? "" : "gap", i ? String(i) : "…")));
   const body = make("tbody");
   const leaders = states.filter((e) => e.up && e.memory.role === "leader").sort((a, b) => b.memory.term - a.memory.term);
@@ -48,6 +48,7 @@ function drawLogs(app) {
     if (entry.disk && !sameLog(entry.disk, entry.memory)) body.append(diskRow(recording, entry, columns));
   }
   section.append(make("table", "grid", make("thead", "", head), body));
+  if (differences.length) section.append(make("p", "hint", describeDifferences(`S${app.server - app.group.first}`, differences)));
   if (unseen.length) section.append(make("p", "hint", unseen.map(({ name, seen }) => `${name}: ${describeSighting(seen)}.`).join(" ")));
   section.append(make("p", "hint", "Number and colour: the entry's term. Bar below: committed. Dot: applied. Dashed: differs from another log. Thick red: differs where both have committed."));
   section.scrollTo(scrollLeft, scrollTop);
@@ -55,28 +56,48 @@ function drawLogs(app) {
   if (hadFocus) section.querySelector("[aria-pressed=true]")?.focus();
 }
 
-/// Returns the first index at which each pair of logs has different terms, in order.
+/// Returns the first index at which two logs have different terms, if there is one.
+function firstConflict(a, b) {
+  const end = Math.min(lastOf(a).index, lastOf(b).index);
+  for (let i = Math.max(1, a.base[0], b.base[0]); i <= end; i++) if (termAt(a, i) !== termAt(b, i)) return i;
+}
+
+/// Returns the first conflict of each pair of logs, in order.
 function firstConflicts(states) {
-  const conflicts = states.flatMap(({ memory: a }, n) => states.slice(n + 1).flatMap(({ memory: b }) => {
-    const end = Math.min(lastOf(a).index, lastOf(b).index);
-    for (let i = Math.max(1, a.base[0], b.base[0]); i <= end; i++) if (termAt(a, i) !== termAt(b, i)) return i;
-    return [];
-  }));
+  const conflicts = states.flatMap(({ memory: a }, n) => states.slice(n + 1).flatMap(({ memory: b }) => firstConflict(a, b) ?? []));
   return conflicts.sort((a, b) => a - b);
 }
 
+/// Returns where a server's log first differs from each other one: at a conflict, or else after the end of the shorter.
+function firstDifferences(server, states) {
+  const recorded = states.filter(({ seen }) => seen.kind !== "none"), own = recorded.find(({ s }) => s === server)?.memory;
+  if (!own) return [];
+  return recorded.flatMap(({ name, memory }) => {
+    const ends = [own, memory].map((log) => lastOf(log).index);
+    const index = firstConflict(own, memory) ?? (ends[0] !== ends[1] && Math.min(...ends) + 1);
+    return index ? { name, index, isInSnapshot: index <= Math.max(own.base[0], memory.base[0]) } : [];
+  });
+}
+
+/// A snapshot hides the entries before it, so the logs may differ earlier than they are seen to.
+function describeDifferences(own, differences) {
+  const places = Map.groupBy(differences, ({ index, isInSnapshot }) => `i${index}${isInSnapshot ? " or earlier" : ""}`);
+  return `${own} first differs ${[...places].map(([place, others]) => `from ${others.map(({ name }) => name).join(", ")} at ${place}`).join("; ")}.`;
+}
+
 /// Returns the indexes to show, with 0 for each gap. Those where the logs diverge or end come before any others.
-function indexes(app, states, conflicts) {
+function indexes(app, states, conflicts, differences) {
   const [own, ...lasts] = [states.find((e) => e.s === app.server) ?? states[0], ...states].map((e) => lastOf(e.memory).index);
   const saved = states.flatMap(({ disk }) => (disk ? lastOf(disk).index : []));
   const top = Math.max(1, ...lasts, ...saved), room = columnsThatFit(top);
   const named = app.story.subject.index, focus = named && named <= top ? named : top;
   const around = [...Array(room).keys()].flatMap((distance) => [focus - distance, focus + distance]);
   const withGaps = (list) => list.toSorted((a, b) => a - b).flatMap((i, n, sorted) => (i - (sorted[n - 1] ?? 0) > 1 ? [0, i] : i));
-  const shown = [];
-  for (const i of new Set([conflicts[0], focus, top, own, ...lasts, ...conflicts, conflicts[0] - 1, ...saved, ...around])) {
+  // These are shown even if the panel then has to scroll.
+  const shown = [...new Set([conflicts[0] ?? top, focus, top, ...differences.map(({ index }) => index)])];
+  for (const i of [own, ...lasts, ...conflicts, conflicts[0] - 1, ...saved, ...around]) {
     // A gap is half as wide as an entry.
-    if (i >= 1 && i <= top && (withGaps([...shown, i]).length + shown.length + 1) / 2 <= room) shown.push(i);
+    if (!shown.includes(i) && i >= 1 && i <= top && (withGaps([...shown, i]).length + shown.length + 1) / 2 <= room) shown.push(i);
   }
   return withGaps(shown);
 }

@@ -17,7 +17,7 @@ class App {
     const { groupOf } = this.recording, blamed = groupOf[story.subject.servers[0]];
     const wrong = story.findings.find(({ server }) => groupOf[server] && (!blamed || groupOf[server] === blamed)); // not a client
     const answering = this.recording.steps.find((step) => step.isWrong && step.operation)?.place.server;
-    const suspect = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1) ?? answering;
+    const suspect = (this.recording.blocked[0] ?? this.recording.stuck[0] ?? wrong)?.server ?? story.subject.servers.at(-1) ?? answering;
     this.server = suspect ?? groups.find((group) => group.isRaft)?.first ?? 0;
     this.unfolded = new Set(suspect === undefined || !this.recording.hasGroups ? [] : [this.group.name]);
     this.visited = this.unfolded.size ? this.group.name : null; // the group that is unfolded only while it is selected
@@ -78,14 +78,14 @@ class App {
   /// Returns the step that the header blames: the cause of the failure, else the operation that failed, else a violation.
   get blamed() {
     const { blamed } = this.story;
-    const wrong = this.recording.steps.filter((step) => step.isWrong);
+    const wrong = this.recording.steps.filter((step) => step.isWrong && !step.isStuck);
     return wrong.find(({ at, text }) => at === blamed?.at && text === blamed.text) ?? wrong.find((step) => step.operation) ?? wrong[0];
   }
 
   /// Returns the step at which *why* starts.
   get firstStep() {
-    const { steps, blocked: [holder] } = this.recording;
-    return (holder && steps.findLast((step) => step.place.server === holder.server)) ?? this.blamed ?? steps.at(-1);
+    const { steps, blocked: [holder], stuck: [wait] } = this.recording;
+    return (holder && steps.findLast((step) => step.place.server === holder.server)) ?? wait ?? this.blamed ?? steps.at(-1);
   }
 
   /// Returns the number of the last event that has happened at the cursor.
@@ -143,7 +143,11 @@ class App {
 
   walkSteps(by) {
     if (!this.why) this.openTab("steps");
-    if (this.step < 0) this.walk(this.recording.steps, by);
+    const { steps } = this.recording, { finding } = this.selected ?? {};
+    // A violation is also a step, and others can precede that in the same microsecond.
+    const twin = steps.find(({ at, text }) => at === finding?.at && text === finding.text);
+    if (twin) this.goStep(by > 0 ? twin.step : Math.max(0, twin.step - 1));
+    else if (this.step < 0) this.walk(steps, by);
     else this.goStep(this.step + by);
   }
 
@@ -218,6 +222,13 @@ class App {
     else if (this.recording.culprit) this.frameCulprit(this.recording.culprit);
     else this.near(at);
     this.stop(moment);
+  }
+
+  /// Selects the start of a wait that never ends, with room for what follows it.
+  goStuck(wait) {
+    this.stop(wait);
+    this.near(wait.at);
+    this.view.reveal(wait.at, 0.5);
   }
 
   /// Shows the span that the report quotes, and the cursor.
@@ -388,7 +399,7 @@ async function start() {
   $("data").remove(); // frees its memory
   window.app = app; // for tests and the browser's console
   tellVerdict(app);
-  const { keys, culprit } = app.recording;
+  const { keys, culprit, blocked, stuck } = app.recording;
   if (keys.length) {
     $("keychoice").hidden = false;
     $("key").append(new Option("all", ""), ...keys.map((key) => new Option(key, "=" + key)));
@@ -397,16 +408,18 @@ async function start() {
   listen(app);
   sizeLogs(app.recording);
   app.lanes.arrange(app.room);
-  app.openTab(app.recording.blocked.length ? "locks" : app.recording.run.verdict && (app.recording.isRaft || app.story.steps.length) ? "steps" : "events");
+  app.openTab(blocked.length || stuck.length ? "locks" : app.recording.run.verdict && (app.recording.isRaft || app.story.steps.length) ? "steps" : "events");
   if (!readFragment(app)) {
     const { mistake } = app.story;
-    if (app.comparison) app.goDifference();
-    else if (mistake && !app.recording.blocked.length) {
+    if (app.comparison) return app.goDifference();
+    // The quoted span would reach to the end of the run, which can be minutes later.
+    if (stuck.length && !blocked.length) return app.goStuck(stuck[0]);
+    if (mistake && !blocked.length) {
       app.stop(app.recording.violations.find(({ finding }) => finding === mistake));
       app.near(mistake.at);
     } else if (app.recording.run.verdict) app.goVerdict();
     else app.goFirstElection();
-    if (!app.comparison) app.frameQuoted();
+    app.frameQuoted();
   }
 }
 

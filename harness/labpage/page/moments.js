@@ -10,6 +10,9 @@
 /** The track that repeats the steps of the report. */
 const HAPPENED = "happened";
 
+/** The log topic of the waits of a blocked server. */
+const BLOCKED = "blocked server";
+
 /** What a server does within this many microseconds of a message is its reaction to it. */
 const AT_ONCE = 100;
 
@@ -148,6 +151,11 @@ class Moment {
     return this.kind === "violation" || this.kind === "verdict" || (this.kind === "returns" && this.operation.mark === "culprit");
   }
 
+  /** `true` for a step at which a task began a wait that still blocked its server when the run ended. */
+  get isStuck() {
+    return this.kind === "step" && isStuckStep(this.recording.run, this.recording.story.steps[this.step]);
+  }
+
   get place() {
     return (this.located ??= locate(this));
   }
@@ -247,7 +255,16 @@ function addStory({ run, story, blocked }, add) {
   for (let step = 0; step < story.steps.length; step++) add(story.steps[step].at, "step", { ...about(story.steps[step]), step });
   if (!run.verdict) return;
   const { at, title, observed } = run.verdict;
-  add(at, "verdict", { server: blocked[0]?.server ?? story.subject.servers.at(-1), cursor: partition(run.events, isAfter(at)) - 1, text: `${title}: ${observed}` });
+  const stuck = blocked[0] ?? story.steps.find((/** @type {Step} */ step) => isStuckStep(run, step));
+  add(at, "verdict", { server: stuck?.server ?? story.subject.servers.at(-1), cursor: partition(run.events, isAfter(at)) - 1, text: `${title}: ${observed}` });
+}
+
+/**
+ * @param {Recording["run"]} run
+ * @param {Step} step
+ */
+function isStuckStep({ events }, { event, wrong }) {
+  return !!wrong && events[event]?.what.log?.topic === BLOCKED;
 }
 
 /**

@@ -1,7 +1,7 @@
 // --- the verdict, and the steps that led to it ---------------------------------------------------------
 
 function tellVerdict(app) {
-  const { run, groups, hasGroups, isRaft } = app.recording;
+  const { run, groups, hasGroups, isRaft, stuck } = app.recording;
   const { verdict } = run;
   $("verdict").textContent = verdict ? "FAIL" : "passed";
   $("verdict").classList.toggle("bad", !!verdict);
@@ -31,6 +31,7 @@ function tellVerdict(app) {
       add(name, dd, name !== "observed");
     };
     line("observed", verdict.observed, "happened");
+    if (stuck.length) add("stuck", make("dd", "", link(`since ${seconds(stuck[0].at)}  ${stuck[0].text}`, () => (app.openTab("locks"), app.goStuck(stuck[0])))), false);
     const { blamed } = app;
     const linkTo = (moment) => make("dd", "", link(`${seconds(moment.at)}  ${moment.text}`, () => (app.openTab(moment.finding ? "rules" : "steps"), app.stop(moment), app.near(moment.at))));
     if (blamed) add(app.story.mistake ? "earlier" : blamed.operation ? "operation" : "violation", linkTo(blamed), false);
@@ -49,7 +50,7 @@ function tellVerdict(app) {
   app.comparison?.tell(app);
   for (const id of ["go", "why"]) $(id).disabled = !verdict && !app.story.findings.length;
   $("lost").hidden = !app.recording.jumps.length;
-  document.querySelector("[data-tab=locks]").hidden = !verdict || !run.waiting?.length;
+  document.querySelector("[data-tab=locks]").hidden = !verdict || !run.waiting?.length && !stuck.length;
   $("beats").hidden = document.querySelector("[data-tab=rules]").hidden = !isRaft;
   $("more").hidden = !!app.comparison;
   // Every Raft run has the note on timers, so it need not take a line of a small window.

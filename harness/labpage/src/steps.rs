@@ -23,7 +23,7 @@ pub struct Step {
     pub operation: Option<usize>,
     /// What happened.
     pub text: String,
-    /// `true` if the step violates the protocol, or is the operation that failed.
+    /// `true` if the step violates the protocol, is the operation that failed, or is a wait that blocks its server.
     pub wrong: bool,
 }
 
@@ -45,13 +45,14 @@ impl Step {
     }
 }
 
-/// Returns the steps that a run's report quotes and the operation that failed, in chronological order.
+/// Returns the steps that a run's report quotes and the operations that it cites, in chronological order.
 pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let mut steps = happened::of(run, protocol);
     let failed = happened::failed_operation(run, protocol);
     let failed_operation = failed.as_ref().and_then(|step| step.operation);
     // A report leaves out steps that do not fit, but the page has room.
-    for wanted in [failed, happened::checked_operation(run)].into_iter().flatten() {
+    let cited = [failed, happened::checked_operation(run)].into_iter().flatten();
+    for wanted in cited.chain(happened::marked_operations(run)) {
         if steps.iter().all(|step| step.operation != wanted.operation) {
             steps.push(wanted);
         }
@@ -63,6 +64,7 @@ pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
         Step { at, group, server: peer, event, call, operation, text, wrong }
     };
     let mut steps: Vec<Step> = steps.into_iter().map(convert).collect();
+    steps.extend(happened::blocked_steps(run).map(|wait| Step { wrong: true, ..convert(wait) }));
     Step::sort(&mut steps);
     steps
 }

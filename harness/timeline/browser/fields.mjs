@@ -65,6 +65,25 @@ export const guiltyField = {
     }).map((word) => word.textContent));
     assert.deepEqual(split, []);
   },
+  async "a marked field stays in view after v, and whichever server is selected"(tab) {
+    await reopen(tab);
+    await search(tab, "fields", "", "#fields");
+    await tab.locator("#search").blur();
+    for (const key of "v312") {
+      await tab.locator("#fields").evaluate((panel, top) => (panel.scrollTop = top), key === "3" ? 500 : 0);
+      await tab.keyboard.press(key);
+      await drawn(tab);
+      const { y, height } = await tab.locator("#fields .named").first().boundingBox();
+      assert.ok(y > 0 && y + height < 650, `after ${key}, it is at ${y}`);
+    }
+    await reopen(tab);
+    await search(tab, "fields", "", "#fields");
+  },
+  async "the hint's spelling finds a field"(tab) {
+    const found = await search(tab, "fields", "matchIndex", "#fields .field");
+    assert.deepEqual(found, await search(tab, "fields", "match_index", "#fields .field"));
+    await search(tab, "fields", "", "#fields");
+  },
   async "the buttons stay under the pointer, and the panels and the status line agree with the field"(tab) {
     const name = "role.followers[S2].match_index", row = tab.locator("#fields table").first().locator(".field", { hasText: name });
     for (const [button, values] of [["previous", [3, 2, 1, 0, 0]], ["next", [1, 2, 3, 3]]]) {
@@ -113,6 +132,14 @@ export const guiltyField = {
       await drawn(tab);
       assert.match(await tab.textContent("#now"), what);
     }
+  },
+};
+
+/** Tests for a run that passed. */
+export const noFields = {
+  async "a search for a field says that a passing run has none"(tab) {
+    assert.match((await search(tab, "events", "match_index", "#events .found"))[0], /^Nothing found\. .*no fields, because it passed/);
+    assert.match((await search(tab, "fields", "", "#fields"))[0], /because it passed/);
   },
 };
 

@@ -24,7 +24,7 @@ runs=harness/timeline/browser/runs
 node harness/timeline/browser/variants.mjs "$pages"
 mkdir "$pages/stored"
 cp "$runs"/*.json "$pages/stored"
-mv "$pages"/stored/{vote-lost-in-a-crash,lock-held-in-a-call,match-index,old-reply}.json "$pages"
+mv "$pages"/stored/{channel-deadlock,vote-lost-in-a-crash,lock-held-in-a-call,match-index,old-reply}.json "$pages"
 for release in $(sed -n '1p;$p' staff/stored/order.txt); do
     tar -xzf "staff/stored/$release/runs.tar.gz" -C "$pages/stored" --wildcards '*.json' --transform "s|^\(\./\)\?|$release-|"
 done

@@ -132,7 +132,7 @@ function checkState({ t, title, facts, notes }, server, count) {
   assert.deepEqual(notes.filter((note) => !truths.includes(note) && !isLastRequest(note)), []);
 }
 
-function checkLogs({ t, counts, logNotes, grid: [head, ...rows], dots: [, ...dots] }, { servers }) {
+function checkLogs({ t, server: selected, counts, logNotes, grid: [head, ...rows], dots: [, ...dots] }, { servers }) {
   if (!head) return;
   const dating = (id) => logNotes.join(" ").match(new RegExp(`S${id}: .*?(?: s|moment)\\.`))?.[0] ?? "";
   const shown = servers.filter(({ id }) => rows.some(([{ text }]) => text.match(/^S\d+/)?.[0] === `S${id}`));
@@ -141,11 +141,21 @@ function checkLogs({ t, counts, logNotes, grid: [head, ...rows], dots: [, ...dot
   const termsAt = (index) => new Set(all.map((log) => termOf(log, index)).filter(Boolean));
   const conflict = Array.from({ length: top + 1 }, (_, index) => index).find((index) => termsAt(index).size > 1);
 
-  const isTrue = (note) => note === `${seconds(t)}${conflict ? `, first conflict at i${conflict}` : ""}` || note.startsWith("Number and colour")
+  const own = logs.get(servers.find(({ name }) => name === selected).id);
+  const differences = [...logs].filter(([, log]) => own && log).flatMap(([id, log]) => {
+    const differs = (index) => [own, log].filter((it) => index > lastIndex(it)).length === 1 || !!(termOf(own, index) - termOf(log, index));
+    const index = Array.from({ length: top }, (_, n) => n + 1).find(differs);
+    return index ? { index, words: `S${id} i${index}${index <= Math.max(own.base, log.base) ? " or earlier" : ""}` } : [];
+  });
+  const stated = logNotes.find((note) => note.includes(" first differs ")) ?? "";
+  const places = [...stated.matchAll(/from (.*?) at (.*?)[;.]/g)].flatMap(([, names, place]) => names.split(", ").map((name) => `${name} ${place}`));
+  assert.deepEqual(places.sort(), differences.map(({ words }) => words).sort());
+
+  const isTrue = (note) => note === stated || note === `${seconds(t)}${conflict ? `, first conflict at i${conflict}` : ""}` || note.startsWith("Number and colour")
     || (note === "All logs are empty." && !top) || note === shown.map(({ id }) => dating(id)).filter(Boolean).join(" ");
   assert.deepEqual(logNotes.filter((note) => !isTrue(note)), [], `the first conflict is at i${conflict}`);
   const columns = head.map(({ text }) => Number(text));
-  for (const index of [conflict, top].filter(Boolean)) assert.ok(columns.includes(index), `i${index} is not shown`);
+  for (const index of [conflict, top, ...differences.map(({ index }) => index)].filter(Boolean)) assert.ok(columns.includes(index), `i${index} is not shown`);
   columns.forEach((index, n) => assert.ok(!index || index === columns[n - 1] + 1 || head[n - 1].text === "…", "a gap is not marked"));
 
   const leader = logs.get(Number(head.at(-1).text.match(/^S(\d+)'s match/)?.[1]));

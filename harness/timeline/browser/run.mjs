@@ -8,8 +8,8 @@ import { readdirSync, existsSync, mkdirSync, readFileSync, statSync } from "node
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
-import { fields, guiltyField, serviceFields, stuck } from "./fields.mjs";
-import { blame, locks, oldReplies, oldTerms, reads, searching, selection, shards, votes } from "./selection.mjs";
+import { fields, guiltyField, noFields, serviceFields, stuck } from "./fields.mjs";
+import { blame, channels, locks, oldReplies, oldTerms, reads, searching, selection, shards, votes } from "./selection.mjs";
 import { statements } from "./statements.mjs";
 
 const [folder, pictures] = process.argv.slice(2);
@@ -118,7 +118,7 @@ const common = {
       assert.ok((await tab.textContent("#report")).includes(now.verdict.observed.split("\n")[0]));
       // A page with two runs opens where they begin to differ.
       const difference = await tab.evaluate(() => app.comparison?.at);
-      const mistake = await tab.evaluate(() => (app.recording.blocked.length ? undefined : app.story.mistake?.at));
+      const mistake = await tab.evaluate(() => (app.recording.blocked.length ? undefined : (app.recording.stuck[0] ?? app.story.mistake)?.at));
       assert.equal(now.t, difference ?? mistake ?? now.failedAt);
       if (difference !== undefined) assert.ok((await tab.textContent("#report")).includes("equal events"));
     } else assert.match(await tab.textContent("#now"), /S\d .*leads/, "it does not open at the first election");
@@ -143,6 +143,18 @@ const common = {
       assert.ok(boxes.some(({ text }) => text === last), `${last} has no name`);
       assertApart(boxes);
     }
+  },
+  async "the time axis has a label in every view"(tab) {
+    const bare = await tab.evaluate(() => {
+      const { lanes, view } = app, { length } = view.axis;
+      return [1, 3, 10, 40].flatMap((parts) => [...Array(parts).keys()].filter((n) => {
+        const labels = [];
+        view.set((n * length) / parts, ((n + 1) * length) / parts);
+        lanes.draw_axis.call({ __proto__: lanes, text: (text) => labels.push(text), line() {} }, lanes.rows[0]);
+        return !labels.length;
+      }).map((n) => `part ${n + 1} of ${parts}`));
+    });
+    assert.deepEqual(bare, []);
   },
   // In one task, because nearly all the cost of a key is in painting the next frame.
   async "no key causes an error"(tab) {
@@ -313,6 +325,7 @@ const special = {
   "R50-commit-old-term.html": { ...selection, ...blame, ...oldTerms },
   "R73-apply-under-lock.html": locks,
   "lock-held-in-a-call.html": stuck,
+  "channel-deadlock.html": channels,
   "match-index.html": guiltyField,
   "service-fields.html": serviceFields,
   "old-reply.html": oldReplies,
@@ -321,7 +334,7 @@ const special = {
   "K05-dedupe-not-replicated.html": { ...selection, ...blame, ...navigation, ...accessibility },
   "S08-repeated-install-overwrites.html": { ...selection, ...blame, ...shards },
   "X15-read-without-confirmation.html": { ...selection, ...blame, ...reads },
-  "figure_8_unreliable.html": { ...selection, ...navigation, ...searching },
+  "figure_8_unreliable.html": { ...selection, ...navigation, ...searching, ...noFields },
   "vote-lost-in-a-crash.html": {
     ...blame, // its first violation is harmless
     async "the chance of the failure is drawn, and l goes to its jumps"(tab) {

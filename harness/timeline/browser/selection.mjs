@@ -269,6 +269,12 @@ export const searching = {
 
 /** Tests for the mutant that commits an entry of an old term. */
 export const oldTerms = {
+  async "the first j goes to the wrong step at which the page has opened"(tab) {
+    await reopen(tab);
+    const [, violation] = (await tab.textContent("#now")).split("violation: ");
+    await press(tab, "j");
+    assert.ok((await tab.textContent("#steps .here")).endsWith(violation));
+  },
   async "a violation has no message only because it mentions the receiver"(tab) {
     const { message } = (await eachStep(tab)).find((step) => /without T\d+:i\d+, which S\d had committed/.test(step.text));
     assert.equal(message, "");
@@ -379,5 +385,34 @@ export const locks = {
     await press(tab, "Shift");
     const [, lock] = (await tab.textContent("#locks")).match(/for the lock taken at (\S+\.rs:\d+)/);
     assert.ok((await tab.textContent("#report")).includes(`the lock taken at ${lock}`), lock);
+  },
+};
+
+/** Tests for an event loop that sends on `apply` while `snapshot` waits for it. */
+export const channels = {
+  async "it opens where the first server got stuck, and marks its two waits"(tab) {
+    await reopen(tab);
+    const [server, since] = await tab.evaluate(() => {
+      const { server, at } = app.recording.run.events.find(({ what }) => what.log?.topic === "blocked server");
+      return [`S${server}`, `${(at / 1e6).toFixed(6)} s`];
+    });
+    assert.ok((await tab.textContent("#state h2")).startsWith(server));
+    assert.ok((await tab.textContent("#now")).startsWith(since));
+    assert.ok((await tab.innerText("#report")).includes(`since ${since}`));
+    const marked = await tab.locator("#locks .holder:visible").allTextContents();
+    assert.equal(marked.length, 2);
+    assert.match(marked[0], new RegExp(`^stuck since ${since}on ${server}, nobody reads`));
+    assert.match(marked[1], new RegExp(`^stuck since .*on ${server}, the task .* waits for a receiver`));
+
+    await press(tab, "v");
+    assert.ok((await tab.textContent("#state h2")).startsWith(server));
+    await press(tab, "w");
+    assert.match(await tab.textContent("#steps .here.wrong"), /nobody reads/);
+    assert.equal(await tab.locator("#steps .wrong").count(), 2);
+  },
+  async "the fields tab says why there are none, and how to get them"(tab) {
+    await tab.click("[data-tab=fields]");
+    await press(tab, "Shift");
+    assert.match(await tab.textContent("#fields"), /Your Debug prints nothing that changes.*no usable view.*event-loops\.md$/);
   },
 };

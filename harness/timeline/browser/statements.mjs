@@ -5,7 +5,8 @@
 // | state panel   | up or down; "at the cursor", "last seen at", "next seen at", "not recorded"; each    | panels.mjs     |
 // |               | value in memory and on disk; "differs"; a change; the last save and request; a lock  |                |
 // | logs panel    | each entry and snapshot; committed, applied; the first conflict, and each mark of    | panels.mjs     |
-// |               | one; "empty"; a disk that differs; match/next and its leader; when a log was seen    |                |
+// |               | one; "empty"; a disk that differs; match/next and its leader; when a log was seen;   |                |
+// |               | where the selected server's log first differs from each other one                    |                |
 // | labels, ring  | role, term, last index and commit index; how many are up; the messages in flight     | panels.mjs     |
 // | status line   | the words for a change of state; "restarts"                                          | panels.mjs     |
 // | rules tab     | each tick; each reason for no tick; that every violation is listed                   | rules.mjs      |
@@ -13,7 +14,7 @@
 // | lanes         | the marks of commits, applies and snapshots; a green row of rules                    | this file      |
 // | header        | the numbers of servers and calls                                                     | this file      |
 // | fields tab    | each value and its date; "last seen at"; that the report names it                    | this file      |
-// | locks tab     | who holds the lock that a task waits for                                             | this file      |
+// | locks tab     | who holds the lock that a task waits for; since when a server is stuck               | this file      |
 // | why, search   | a step's server and message; a reply that confirms a read; the number of results     | selection.mjs  |
 // | comparison    | the first difference                                                                 | compare.mjs    |
 //
@@ -23,7 +24,7 @@
 
 import assert from "node:assert/strict";
 import { checkPanels } from "./panels.mjs";
-import { conditionAt, contentsOf, gapInSamples, isLocked, readRecording } from "./recording.mjs";
+import { conditionAt, contentsOf, gapInSamples, isLocked, readRecording, seconds } from "./recording.mjs";
 import { checkRules } from "./rules.mjs";
 
 async function checkBands(tab, { servers }) {
@@ -105,8 +106,11 @@ async function checkFields(tab, { run, servers }) {
   const report = `${run.verdict.observed} ${run.verdict.hint}`.toLowerCase().replaceAll("_", "");
   const key = run.operations.find(({ mark }) => mark === "culprit")?.key;
   const milliseconds = (t) => (Math.floor(t / 1000) / 1000).toFixed(3);
-  sample.forEach((t, n) => shown[n].forEach(({ node, rows }) => {
+  sample.forEach((t, n) => Map.groupBy(shown[n], ({ node }) => node).forEach((tables, node) => {
+    const rows = tables.flatMap(({ rows }) => rows);
     const server = servers.find(({ name }) => name === node), gaps = [gapInSamples(server, t), gapInSamples(server, t, true)];
+    const skipped = server.fields.flatMap(({ changes }) => changes).filter((it) => it.at <= t && it.at - it.after > 100 && !(it.value === null && it.at === times.at(-1)));
+    const gap = skipped.sort((a, b) => a.at - b.at).at(-1);
     for (const { name, changes } of server.fields) {
       const about = `${node}'s ${name} at ${t}`, latest = changes.findLast(({ at }) => at <= t);
       const [, value, doubt, date, isNamed] = rows.find(([other]) => other === name) ?? [];
@@ -116,7 +120,10 @@ async function checkFields(tab, { run, servers }) {
       assert.equal(value, known.value, about);
       assert.equal(doubt, until < t ? `last seen at ${(until / 1e6).toFixed(3)} s` : "", about);
       assert.ok(latest.value || doubt, about);
-      assert.ok(date.endsWith(`${milliseconds(at)} s${term === null ? "" : ` T${term}`}`), about);
+      // A field may have changed and changed back in any gap, so its date must reach to the last one.
+      const end = gap?.at > at ? gap : known, terms = [...new Set([term, end.term])];
+      assert.ok(date.endsWith(`${milliseconds(end.at)} s${terms.includes(null) ? "" : ` T${terms.join("-T")}`}`), `${about}: ${date}`);
+      assert.ok(end.at - known.after < 1000 || date.startsWith(`${milliseconds(known.after)}-`), `${about}: ${date}`);
       assert.ok(!isNamed || name.includes(`"${key}"`) || name.toLowerCase().replaceAll("_", "").split(/\W/).some((part) => part && report.includes(part)), about);
     }
   }));
@@ -130,11 +137,21 @@ async function checkLocks(tab, { servers }) {
     return [...document.querySelectorAll("#locks li")].map((row) => [row.firstChild.textContent, row.lastChild.textContent]);
   });
   for (const [who, wait] of rows) {
+    if (who.startsWith("stuck")) {
+      const isIt = (name) => ({ at, what }) => who === `stuck since ${seconds(at)}` && wait === `on ${name}, ${what.log?.text}`;
+      assert.ok(servers.some(({ name, events }) => events.some(isIt(name))), `${who} ${wait}`);
+      continue;
+    }
     const { id, group } = servers.find(({ name }) => who.startsWith(`${name} `));
     const [, lock, named] = wait.match(/for the lock taken at (\S+?)(?:, held by (.*))?$/) ?? [];
     const holders = group.run.waiting.filter(({ server, holds }) => server === id && holds.includes(lock)).map(({ task }) => task);
     assert.deepEqual(new Set(named?.split(" or ")), new Set(holders), `${who} ${wait}`);
   }
+}
+
+async function checkCitedOperations(tab, { run, story }) {
+  const marked = run.operations.keys().filter((n) => run.verdict && run.operations[n].mark);
+  assert.deepEqual([...marked.filter((n) => !story.steps.some(({ operation }) => operation === n))], []);
 }
 
 /** Returns the tests for the page in a file. */
@@ -150,6 +167,7 @@ export function statements(path) {
     "the header counts the servers and the calls": checkHeader,
     "the fields tab is true": checkFields,
     "each lock has its holder": checkLocks,
+    "every operation of a contradiction is a step": checkCitedOperations,
   };
   return Object.fromEntries(Object.entries(checks).map(([title, check]) => [title, (tab) => check(tab, recording)]));
 }

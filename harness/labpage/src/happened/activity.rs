@@ -7,7 +7,7 @@ use std::path::Path;
 
 use labrecord::Verdict;
 use labrecord::finding::{Finding, Source};
-use labrecord::model::{EventKind, Micros, Run, Waiting, seconds};
+use labrecord::model::{Event, EventKind, Micros, Run, Waiting, seconds};
 use labrecord::words::list;
 
 use super::calls::grouped;
@@ -90,28 +90,51 @@ fn frequent_calls(subject: &Subject<'_>) -> Option<Step> {
 pub(super) fn blocked(run: &Run) -> Option<Finding> {
     const HINT: &str =
         "which task should end each of the waits below, and whether that task is waiting too";
-    let is_deadlock = run.verdict.as_ref()?.kind == Verdict::Deadlock;
-    let subject = Subject::of(run, &()).filter(|subject| is_deadlock || subject.is_gradual())?;
+    let verdict = run.verdict.as_ref()?;
     // If the report already names the root, it lacks only the wait of a service, whose event has a task.
-    let is_known = is_deadlock
-        || subject.verdict.title == labrecord::LOCKED_WAIT
+    let is_known = verdict.kind == Verdict::Deadlock
+        || verdict.title == labrecord::LOCKED_WAIT
         || super::blocking_lock(run).is_some();
     let (hint, most) = if is_known { ("", 1) } else { (HINT, PLACES + 1) };
+    let waits = blocked_waits(run, |event| !is_known || event.task.is_some());
+    let lines: Vec<&str> = waits.iter().take(most).map(|wait| &*wait.step.text).collect();
+    let first = waits.first()?;
+    Some(Finding::shown(Source::Lock, hint, lines.join("\n")).on(first.node.clone(), first.step.at))
+}
+
+/// Returns the same waits as steps, even if the report names their root in another way.
+pub(crate) fn blocked_steps(run: &Run) -> impl Iterator<Item = Step> {
+    blocked_waits(run, |_| true).into_iter().take(PLACES + 1).map(|wait| wait.step)
+}
+
+/// A wait that had not ended when the run stalled.
+struct BlockedWait {
+    node: String,
+    step: Step,
+    is_of_service: bool,
+}
+
+/// Returns the waits of the server that blocked first, and then those of the others. Each server's oldest comes first.
+fn blocked_waits(run: &Run, is_wanted: impl Fn(&Event) -> bool) -> Vec<BlockedWait> {
+    let has_stalled = |it: &Subject<'_>| it.verdict.kind == Verdict::Deadlock || it.is_gradual();
+    let Some(subject) = Subject::of(run, &()).filter(has_stalled) else { return Vec::new() };
     let mut waits = Vec::new();
     for group in &subject.groups {
-        for (event, text) in group.logged(BLOCKED).filter(|(it, _)| !is_known || it.task.is_some())
-        {
-            waits.push((event.at, group.peer(event.server?), text, event.task.is_some()));
+        for (event, text) in group.logged(BLOCKED).filter(|(event, _)| is_wanted(event)) {
+            let Some(server) = event.server else { continue };
+            let node = group.peer(server);
+            let step = group.step(server, event.at, Weight::Decisive, format!("on {node}, {text}"));
+            let step = Step { event: group.run.events.element_offset(event), ..step };
+            waits.push(BlockedWait { node, step, is_of_service: event.task.is_some() });
         }
     }
-    waits.sort_by_key(|(at, ..)| *at);
-    let (at, node, ..) = waits.first()?.clone();
+    waits.sort_by_key(|wait| wait.step.at);
+    let first = waits.first().map_or_default(|wait| wait.node.clone());
     // A deadlock with the service is complete within its server.
-    let is_local = waits.iter().any(|(_, other, _, is_service)| *other == node && *is_service);
-    waits.retain(|(_, other, ..)| *other == node || !is_local);
-    waits.sort_by_key(|(_, other, ..)| *other != node);
-    let lines = waits.iter().take(most).map(|(_, node, text, _)| format!("on {node}, {text}"));
-    Some(Finding::shown(Source::Lock, hint, lines.collect::<Vec<_>>().join("\n")).on(node, at))
+    let is_local = waits.iter().any(|wait| wait.node == first && wait.is_of_service);
+    waits.retain(|wait| wait.node == first || !is_local);
+    waits.sort_by_key(|wait| wait.node != first);
+    waits
 }
 
 /// Returns one line for each background task that has exited.

@@ -39,6 +39,7 @@ use labrecord::finding::{Finding, Source};
 use labrecord::model::{Mark, Micros, Run, seconds};
 use labrecord::{LOCKS_HINT, Stop, Verdict};
 
+pub(crate) use self::activity::blocked_steps;
 pub use self::attempts::{Answer, Attempt};
 pub use self::content::short;
 pub use self::group::Group;
@@ -257,6 +258,12 @@ pub(crate) fn checked_operation(run: &Run) -> Option<Step> {
     // A switch to another task takes time, so a check that fails in the same microsecond has looked at this result.
     let checked = run.operations.iter().rfind(|op| op.to == Some(verdict.at))?;
     Some(events::quote(run, checked, Weight::Decisive))
+}
+
+/// Returns the steps for the operations of a history's contradiction.
+pub(crate) fn marked_operations(run: &Run) -> impl Iterator<Item = Step> {
+    let marked = run.operations.iter().filter(|op| run.verdict.is_some() && op.mark.is_some());
+    marked.map(|op| events::quote(run, op, Weight::Decisive))
 }
 
 /// Follows the operation that a run's failure is about.
