@@ -194,17 +194,19 @@ function fieldRows(app, field, isNamed, { until, gap }) {
   const doubt = known < app.t ? make("div", "hint", `last seen at ${seconds(known, 3)}`) : "";
   const back = linkToChange(app, field, latest?.at < app.t ? latest : previous, "◀", "previous");
   const forward = linkToChange(app, field, next, "▶", "next");
+  const date = make("td", "when", latest ? dateOfValue(latest, gap) : "");
+  if (latest?.value) date.title = `unchanged in every sample since ${seconds(latest.at)}`;
   const rows = [make("tr", isNamed ? "field named" : "field",
     make("th", "", name),
     make("td", latest?.at === app.t ? "changed" : "", make("div", isChosen ? "" : "clamped", latest?.value ?? "(none)"), doubt),
-    make("td", "when", latest ? dateOfValue(latest, gap) : ""),
+    date,
     make("td", "steps", back, forward))];
   rows[0].dataset.field = idOfRow(field);
   if (!isChosen || field.server !== app.server) return rows;
 
   for (const change of field.changes.slice(Math.max(0, n - NEARBY_CHANGES), n + NEARBY_CHANGES + 1)) {
-    const date = linkToChange(app, field, change, dateOfChange(change), seconds(change.at));
-    rows.push(make("tr", change === latest ? "change" : "change hint", make("td"), make("td", "", make("div", "clamped", change.value ?? "(none)")), make("td", "when", date)));
+    const observed = linkToChange(app, field, change, dateOfChange(change), seconds(change.at));
+    rows.push(make("tr", change === latest ? "change" : "change hint", make("td"), make("td", "", make("div", "clamped", change.value ?? "(none)")), make("td", "when", observed)));
   }
   return rows;
 }
@@ -266,6 +268,7 @@ function drawFields(app) {
     whyNoFields(recording),
     app.query.trim() && (found.length ? "Only the fields that match the search are listed (Esc)." : "No field matches the search, so all are listed."),
     listed.some(wordOf) && "The report names the marked fields.",
+    lastGap(ofGroup, app.t) && "An interval spans skipped samples, in which a value may have changed and changed back.",
   ];
   const content = make("div", "", make("p", "hint", notes.filter(Boolean).join(" ")), ...tables);
   panel.replaceChildren(content);

@@ -227,6 +227,7 @@ class App {
   /// Selects the start of a wait that never ends, with room for what follows it.
   goStuck(wait) {
     this.stop(wait);
+    this.why = false; // so that `w` opens the steps
     this.near(wait.at);
     this.view.reveal(wait.at, 0.5);
   }

@@ -404,11 +404,11 @@ export const channels = {
     assert.match(marked[0], new RegExp(`^stuck since ${since}on ${server}, nobody reads`));
     assert.match(marked[1], new RegExp(`^stuck since .*on ${server}, the task .* waits for a receiver`));
 
-    await press(tab, "v");
-    assert.ok((await tab.textContent("#state h2")).startsWith(server));
     await press(tab, "w");
     assert.match(await tab.textContent("#steps .here.wrong"), /nobody reads/);
     assert.equal(await tab.locator("#steps .wrong").count(), 2);
+    await press(tab, "1", "v");
+    assert.ok((await tab.textContent("#state h2")).startsWith(server));
   },
   async "the fields tab says why there are none, and how to get them"(tab) {
     await tab.click("[data-tab=fields]");
