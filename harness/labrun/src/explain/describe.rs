@@ -156,7 +156,7 @@ impl TestCase {
         }
         let muted = worker::mute();
         // `is_open` is `true` if the failure's reproducibility still has to be checked. `grade` sets `supervised` and
-        // needs no check here, because `run_on` has already rerun the test's first failure.
+        // needs no check here, because `record_seed` has already rerun the test's first failure.
         let is_open = !options.settings.supervised && !run.does_not_repeat;
         // Rerun a short run several times, because a nondeterministic run may take the same steps twice by chance. A
         // long run gets 0 tries here. It is rerun later to make the recording, and is compared with that rerun instead.
@@ -198,7 +198,7 @@ impl TestCase {
             && !run.is_vacuous
             && run.stall.is_none()
             && run.cause != Some(Cause::StuckTask)
-            && self.run(seed, &calm).failure.is_none()
+            && self.play_with_spec(seed, &calm).failure.is_none()
     }
 
     /// Returns `true` if the test's tasks can stall in calls that do not wait.

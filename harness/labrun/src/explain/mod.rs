@@ -74,7 +74,7 @@ impl TestCase {
             return false;
         }
         let options = options.repeating(run);
-        let reruns = (0..tries).map(|_| self.run(seed, &options));
+        let reruns = (0..tries).map(|_| self.play_with_spec(seed, &options));
         reruns.take_while(is_conclusive).any(|again| !again.repeats_failure_of(run))
     }
 
@@ -211,7 +211,7 @@ impl TestCase {
                 record.add_aside(no_lines.to_owned());
             }
             add_events(record, &mut recording, protocol, progress.as_ref());
-        } else if self.run(seed, &options.repeating(run)).report.trace_hash != trace {
+        } else if self.play_with_spec(seed, &options.repeating(run)).report.trace_hash != trace {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
             return None;
         } else {

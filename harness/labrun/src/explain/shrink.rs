@@ -47,7 +47,7 @@ pub(crate) fn shrink(
     let advice = options.settings.records.as_ref().map_or("", |_| SHRINK_MORE);
     let options = RunOptions { record: true, ..options.repeating(run) };
     // Rerun the failing seed, this time recording the faults that are injected.
-    let best = case.run(seed, &RunOptions { time_limit: None, ..options.clone() });
+    let best = case.play_with_spec(seed, &RunOptions { time_limit: None, ..options.clone() });
     if best.failure != run.failure {
         return None;
     }
@@ -111,7 +111,7 @@ impl Search<'_> {
             return;
         }
         let options = RunOptions { may_stall: false, ..self.options.clone() };
-        let run = self.case.run(self.seed, &options);
+        let run = self.case.play_with_spec(self.seed, &options);
         self.runs += 1;
         if self.fails_alike(&run) {
             (self.best, self.options) = (run, options);
@@ -141,7 +141,7 @@ impl Search<'_> {
             step_limit: None,
             ..self.options.clone()
         };
-        self.case.run(self.seed, &trial).failure.is_some()
+        self.case.play_with_spec(self.seed, &trial).failure.is_some()
     }
 
     fn run(&mut self) {
@@ -245,8 +245,9 @@ impl Search<'_> {
             let options = batch
                 .iter()
                 .map(|candidate| RunOptions { kept: subset(*candidate), ..self.options.clone() });
-            let tried =
-                in_parallel(options, |options| (self.case.run(self.seed, &options), options));
+            let tried = in_parallel(options, |options| {
+                (self.case.play_with_spec(self.seed, &options), options)
+            });
 
             // Count only the runs that a sequential search would make, so the result does not depend on the core count.
             for (candidate, (run, options)) in batch.iter().zip(tried) {

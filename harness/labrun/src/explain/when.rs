@@ -64,7 +64,7 @@ pub(crate) fn samples(case: &TestCase, seed: Seed, options: &RunOptions, run: &R
     worker::progress("finding when the failure became likely (LAB_WHEN=no to skip)");
     let fails = |at, branch: u32| {
         let fork = Some(Fork { at: Duration::from_micros(at), branch: branch.into() });
-        let continued = case.run(seed, &RunOptions { fork, ..options.repeating(run) });
+        let continued = case.play_with_spec(seed, &RunOptions { fork, ..options.repeating(run) });
         allowance.charge(&continued);
         continued.signature == run.signature
     };

@@ -24,8 +24,8 @@ impl TestCase {
     /// - If all runs pass but a coverage condition was never met, the first run is returned, marked as failed.
     ///
     /// The first run uses `seed` itself. If you pass the seed of a failing run, the batch begins with that run.
-    pub(crate) fn run_batch(&self, seed: Seed, options: &RunOptions) -> (Seed, Run) {
-        let mut total = self.run_alone(seed, options);
+    pub(crate) fn play_batch(&self, seed: Seed, options: &RunOptions) -> (Seed, Run) {
+        let mut total = self.play_with_log(seed, options);
         if total.failure.is_some() {
             return (seed, total);
         }
@@ -45,7 +45,7 @@ impl TestCase {
             if runs >= planned + FURTHER_RUNS {
                 // Report the first run as the failure. `total` now includes the later runs' statistics, so it no longer
                 // matches the first run's timeline. Repeat the first run to get an unmodified result.
-                let first = self.run_alone(seed, options);
+                let first = self.play_with_log(seed, options);
                 return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
             }
             let seed = if (sampled..planned).contains(&runs) {
@@ -53,7 +53,7 @@ impl TestCase {
             } else {
                 Seed::derived(&seed.to_string(), runs)
             };
-            let run = self.run_alone(seed, options);
+            let run = self.play_with_log(seed, options);
             if run.failure.is_some() {
                 return (seed, run);
             }

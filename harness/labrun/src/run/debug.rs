@@ -45,7 +45,7 @@ impl TestCase {
             failure.verdict == Verdict::Panic && failure.title != RESERVED_CALL
         });
         if has_panicked && run.ended.map(micros) == Some(stop.at) {
-            return Ok(self.watched(OnPanic::Stop, |_, _| {}).run_alone(seed, &stopped));
+            return Ok(self.watched(OnPanic::Stop, |_, _| {}).play_with_log(seed, &stopped));
         }
 
         let Some(steps) = all.remove(&*stop.node) else {
@@ -72,7 +72,7 @@ impl TestCase {
                 debugger::stop(arrival.address, &text);
             }
         });
-        Ok(case.run_alone(seed, &stopped))
+        Ok(case.play_with_log(seed, &stopped))
     }
 
     /// Runs the seed without stopping. Returns the run, and a map from each node's name to the steps in which the node

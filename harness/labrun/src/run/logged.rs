@@ -16,7 +16,7 @@ const CHANGED: &str = "this seed runs differently without LAB_LOG, and the verdi
 impl TestCase {
     /// Runs the seed with logging on and then, if possible, again with logging off. Returns the run that decides the
     /// verdict, or an error if the log file cannot be opened.
-    pub(super) fn run_logged(
+    pub(super) fn play_logged_and_plain(
         &self,
         seed: Seed,
         options: &RunOptions,
@@ -29,7 +29,7 @@ impl TestCase {
                 format!("LAB_LOG_FILE={file}: {error}")
             })?;
             // Discard the CPU time, since most of it is spent on logging.
-            Ok::<_, String>(Run { cpu: None, ..self.run(seed, options) })
+            Ok::<_, String>(Run { cpu: None, ..self.play_with_spec(seed, options) })
         };
         let logged = run_with_log(&format!("seed {seed}"))?;
 
@@ -42,7 +42,7 @@ impl TestCase {
             return Ok(logged);
         }
         let muted = worker::mute();
-        let plain = self.run(seed, options);
+        let plain = self.play_with_spec(seed, options);
         drop(muted);
         if plain.report.trace_hash == logged.report.trace_hash
             && plain.signature == logged.signature

@@ -46,7 +46,7 @@ impl Lookahead {
             // If a thread cannot start, its channel is closed, and `next` falls back to running seeds one at a time.
             lookahead.threads.extend(thread::Builder::new().spawn(move || {
                 for seed in seeds {
-                    let batch = leaks::count(|| case.run_batch(seed, &options));
+                    let batch = leaks::count(|| case.play_batch(seed, &options));
                     let has_failed = batch.1.failure.is_some();
                     if sender.send(batch).is_err() || has_failed {
                         return;

@@ -232,7 +232,7 @@ impl TestCase {
             let history = History { is_first: number == 0, has_failed: failed };
             let held = heap::held();
             let (record, mean_servers) =
-                self.run_on(seed, &options, history, &mut lookahead, reporter);
+                self.record_seed(seed, &options, history, &mut lookahead, reporter);
             reporter.keep(&record, settings).unwrap_or_else(|error| give_up(&error));
             // A stuck task still occupies a core, which would distort the following runs.
             let ends_it = !keep_going || record.verdict == Verdict::Stuck;
@@ -274,7 +274,7 @@ impl TestCase {
     }
 
     /// Runs one seed. Returns its record, and its [`Run::mean_servers`].
-    fn run_on(
+    fn record_seed(
         &self,
         seed: Seed,
         options: &RunOptions,
@@ -295,7 +295,7 @@ impl TestCase {
             }
             Method::Seeds => {}
         }
-        let (own_seed, mut run) = lookahead.next(&self.name, || self.run_batch(seed, options));
+        let (own_seed, mut run) = lookahead.next(&self.name, || self.play_batch(seed, options));
         // The grader needs to know whether a failure is reproducible. Reruns are expensive, so check only the test's
         // first failure.
         if settings.supervised && !has_failed && run.failure.is_some() {
@@ -335,7 +335,7 @@ impl TestCase {
         reporter: &Reporter,
     ) -> RunRecord {
         let options = RunOptions::forcing(forced, &Settings { spec, ..settings.clone() });
-        let mut run = self.run_alone(seed, &options);
+        let mut run = self.play_with_log(seed, &options);
         if let Some(signature) = signature.filter(|_| run.failure.is_none()) {
             let observed = format!("a run failed ({signature}), but passed when rerun");
             let failure = failures::nondeterministic(&observed);
@@ -394,7 +394,8 @@ impl TestCase {
         let (replay, text) = self.read_replay(file);
         reporter.tell(self.announcement(replay.seed, &which, values));
         let options = replay.options(settings);
-        let mut run = self.run_alone(replay.seed, &RunOptions { record: true, ..options.clone() });
+        let mut run =
+            self.play_with_log(replay.seed, &RunOptions { record: true, ..options.clone() });
         let Review { remarks, is_conclusive } = replay.review(&text, &mut run);
         let warn = |remark: &str| log::print(&(labelled_line("warning", remark) + "\n"));
         if !is_conclusive {
@@ -418,15 +419,15 @@ impl TestCase {
     }
 
     /// Runs the test once. Under `LAB_CLOCK=real` or with logging on, no other test runs at the same time.
-    pub(crate) fn run_alone(&self, seed: Seed, options: &RunOptions) -> Run {
+    pub(crate) fn play_with_log(&self, seed: Seed, options: &RunOptions) -> Run {
         static WALL_CLOCK: Mutex<()> = Mutex::new(());
         let _alone = (options.settings.engine == Engine::Real).then(|| WALL_CLOCK.lock());
         worker::separate_output();
         let run = match &options.settings.log {
-            Some(log) => {
-                self.run_logged(seed, options, log).unwrap_or_else(|error| give_up(&error))
-            }
-            None => self.run(seed, options),
+            Some(log) => self
+                .play_logged_and_plain(seed, options, log)
+                .unwrap_or_else(|error| give_up(&error)),
+            None => self.play_with_spec(seed, options),
         };
         self.confirm_on_threads(seed, options, run)
     }

@@ -9,7 +9,7 @@ use crate::run::{Run, RunOptions, TestCase};
 
 impl TestCase {
     /// Runs a seed. With `LAB_SPEC=yes`, an otherwise passing run fails if one of its steps violates the specification.
-    pub(crate) fn run(&self, seed: Seed, options: &RunOptions) -> Run {
+    pub(crate) fn play_with_spec(&self, seed: Seed, options: &RunOptions) -> Run {
         let run = sim::tracing_strays(|| self.play(seed, options), |run| run.failure.is_some());
         if !options.settings.spec || run.failure.is_some() {
             return run;

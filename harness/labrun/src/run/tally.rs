@@ -116,7 +116,7 @@ impl Test {
 
         let mut tally = Tally::default();
         for seed in settings.seeds_of(&case.name) {
-            let (seed, run) = case.run_batch(seed, &options);
+            let (seed, run) = case.play_batch(seed, &options);
             tally.seeds += 1;
             let Some(failure) = run.failure else { continue };
             let ends_it = is_last(&failure) || run.cause == Some(Cause::StuckTask);

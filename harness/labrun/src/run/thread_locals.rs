@@ -33,7 +33,7 @@ impl TestCase {
             return run;
         }
         let quiet = RunOptions { quiet: true, ..options.clone() };
-        let on_threads = self.run(seed, &quiet.on(Backend::Threads));
+        let on_threads = self.play_with_spec(seed, &quiet.on(Backend::Threads));
         let is_inconclusive =
             matches!(on_threads.cause, Some(Cause::TooManyTasks | Cause::StuckTask));
         // A seed that also fails without stalls in such calls must not pass.
@@ -41,7 +41,7 @@ impl TestCase {
         // A nondeterministic program also differs on threads, and its failure must still be reported.
         if is_inconclusive
             || on_threads.repeats_failure_of(&run)
-            || on_threads.failure.is_none() && self.run(seed, &milder).failure.is_some()
+            || on_threads.failure.is_none() && self.play_with_spec(seed, &milder).failure.is_some()
             || self.fails_by_chance(seed, options, &run, RERUNS)
         {
             return run;
@@ -60,8 +60,9 @@ impl TestCase {
         run: &Run,
     ) -> Option<String> {
         let on_threads = RunOptions { quiet: true, ..options.on(Backend::Threads) };
-        (may_depend_on_thread_locals(run) && self.run(seed, &on_threads).failure.is_none())
-            .then(|| SHARED.to_owned())
+        (may_depend_on_thread_locals(run)
+            && self.play_with_spec(seed, &on_threads).failure.is_none())
+        .then(|| SHARED.to_owned())
     }
 }
 

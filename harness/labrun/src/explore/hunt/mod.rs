@@ -65,7 +65,7 @@ pub(crate) fn hunt(
         let settings = &Settings { spec, ..settings.clone() };
         let options =
             RunOptions { quiet: true, ..RunOptions::forcing(input.forced.clone(), settings) };
-        case.run(input.seed, &options)
+        case.play_with_spec(input.seed, &options)
     };
     let outcome = |input: &Input, spec| {
         let run = run(input, spec);

@@ -43,7 +43,7 @@ pub(crate) fn search(case: &TestCase, seed: Seed, settings: &Settings, usual: Li
     {
         let forced = deviations.iter().map(|choice| (choice.point, choice.choice)).collect();
         let options = RunOptions { quiet: true, ..RunOptions::forcing(forced, settings) };
-        let run = case.run(seed, &options);
+        let run = case.play_with_spec(seed, &options);
         walk.met(&deviations, &run.happened.points);
         if run.failure.is_some() {
             (failed, signature) = (Some(options.kept.forced), run.signature);
