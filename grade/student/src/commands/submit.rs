@@ -49,6 +49,12 @@ pub struct Options {
     out: PathBuf,
 }
 
+/// A submission whose archive has been written, and whose tests are ready to run.
+struct Packed {
+    course: Course,
+    outcome: Outcome,
+}
+
 /// Packages and tests the work. Failing tests are not an error, because students submit one part at a time.
 ///
 /// If a lab is rejected or cannot be tested, the exit code is 1, but the archive is still written so that the other
@@ -56,7 +62,7 @@ pub struct Options {
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let out = options.out.display();
     let has_older = has_earlier_submission(&options.out)?;
-    let (course, outcome) = pack(&options.out, root).map_err(|error| {
+    let Packed { course, outcome } = pack(&options.out, root).map_err(|error| {
         if has_older {
             anyhow!("{error:#}\n\n{out} is from an earlier run, and has not been updated.")
         } else {
@@ -97,8 +103,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(if is_interrupted { INTERRUPTED.into() } else { ExitCode::SUCCESS })
 }
 
-/// Reads the work once, builds it, and writes it to the archive `out`. The tests are then ready to run.
-fn pack(out: &Path, root: &Path) -> Result<(Course, Outcome)> {
+/// Reads the work once, builds it, and writes it to the archive `out`.
+fn pack(out: &Path, root: &Path) -> Result<Packed> {
     let root = workspace::find(root)?;
     let pristine = fs::read(root.join(PRISTINE))
         .with_context(|| format!("{PRISTINE} is missing; this command needs a complete handout"))?;
@@ -159,7 +165,7 @@ fn pack(out: &Path, root: &Path) -> Result<(Course, Outcome)> {
         print(&format!("  {:>8} {path}\n", contents.len()));
     }
     print("Testing the archive. Ctrl-C ends the tests and keeps it.\n");
-    Ok((course, outcome))
+    Ok(Packed { course, outcome })
 }
 
 /// Returns the crates to put in the archive: the student's crates for each started lab and for its prerequisites.
