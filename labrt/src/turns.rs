@@ -26,6 +26,10 @@ const PAUSE: Duration = Duration::from_micros(500);
 /// The number of such pauses before a run takes a turn. Most locks are released by then.
 const BRIEF: u32 = 100;
 
+/// After this many, a run takes no more turns. The watchdog excuses a wait for a turn, so two runs could pass it back and
+/// forth forever. The pauses take about a second in all, which is less than the watchdog allows.
+pub(crate) const MAX_PAUSES: u32 = 2000;
+
 struct Runs {
     active: Vec<Arc<Progress>>,
     /// The run that has the turn or gets it next, followed by those that wait for it.
@@ -130,8 +134,9 @@ pub(crate) fn give_back(run: &Arc<Progress>) {
 
 /// Gives another test time to release a lock that labrt can see. `earlier` is the number of pauses so far in this wait.
 pub(crate) fn pause(earlier: u32) {
-    let take_turn = |run: &Arc<Progress>| (earlier >= BRIEF && has_rivals(run)).then(|| take(run));
-    if kernel::try_with(|kernel| take_turn(&kernel.progress)).flatten().is_none() {
-        std::thread::sleep(PAUSE);
+    if (BRIEF..MAX_PAUSES).contains(&earlier) {
+        _ = kernel::try_with(|kernel| has_rivals(&kernel.progress).then(|| take(&kernel.progress)));
     }
+    // Even after a turn, since the holder may be a thread outside all runs. In the end, the task must look blocked.
+    std::thread::sleep(if earlier < MAX_PAUSES { PAUSE } else { POLL });
 }

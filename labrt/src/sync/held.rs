@@ -126,16 +126,13 @@ pub(super) fn take_in_this_run<G>(
 
 /// Returns `false` if the lock is held in this run, or has been held for so long that its guard was probably forgotten.
 fn may_be_held_by_another_test(lock: Key, limit: Limit, pauses: u32) -> bool {
-    /// About a second in all, besides the waits for other runs. That is less than the watchdog allows.
-    const PAUSES: u32 = 2000;
-
     let is_live_wait = limit == Limit::Never && !dying::is_dying();
     let is_elsewhere = |kernel: &mut kernel::Kernel| {
         // The kernel does not know which locks an event holds.
         let awaits_threads = is_live_wait && kernel.current.is_some();
         !kernel.is_held_in_this_run(lock) && (awaits_threads || turns::has_rivals(&kernel.progress))
     };
-    mode() == Mode::Simulated && pauses < PAUSES && kernel::with(is_elsewhere)
+    mode() == Mode::Simulated && pauses < turns::MAX_PAUSES && kernel::with(is_elsewhere)
 }
 
 /// Unwraps the result of a `try_lock` made during `sim::observe`. If the lock was already held (`None`), aborts the

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use labrt::sim::{self, Backend, Config, FailureKind, run};
-use labrt::sync::{Condvar, Mutex, RwLock};
+use labrt::sync::{Condvar, Mutex, Once, RwLock};
 use labrt::thread;
 use labrt::time::{Instant, SystemTime, sleep};
 
@@ -118,6 +118,31 @@ fn a_static_lock_may_be_held_by_another_run_for_long() {
     held.recv().unwrap();
     assert!(run(Config::default(), || MUTEX.try_lock().is_some()).result.unwrap());
     holder.join().unwrap().result.unwrap();
+}
+
+#[test]
+fn two_runs_wait_for_a_lock_that_a_thread_holds() {
+    static MUTEX: Mutex<()> = Mutex::new(());
+    let held = MUTEX.lock();
+    let wait = || run(Config::default(), || drop(MUTEX.lock())).result.is_ok();
+    let runs = [std::thread::spawn(wait), std::thread::spawn(wait)];
+    sleep(500 * MS);
+    drop(held);
+    assert_eq!(runs.map(|thread| thread.join().unwrap()), [true, true]);
+}
+
+#[test]
+fn two_runs_that_wait_for_an_endless_initializer_are_stuck() {
+    static ONCE: Once = Once::new();
+    let wait = || {
+        let config = Config { patience: 300 * MS, ..Config::default() };
+        run(config, || ONCE.call_once(|| ())).result.err().map(|failure| failure.kind)
+    };
+    ONCE.call_once(|| {
+        for thread in [std::thread::spawn(wait), std::thread::spawn(wait)] {
+            assert_eq!(thread.join().unwrap(), Some(FailureKind::Stuck));
+        }
+    });
 }
 
 #[test]
