@@ -112,11 +112,10 @@ const PANICS: &str = "assert_eq!(args.term.0, 0);";
 #[ignore = "end to end"]
 fn an_edit_is_tested_after_the_clock_has_gone_back() {
     let labs = my_labs();
-    labs.ok(&format!(
-        "cargo test --no-run && touch target/mark && sleep 0.1 && touch raft/src/*.rs"
-    ));
+    labs.ok("cargo test --no-run && touch target/mark && sleep 0.1 && touch raft/src/*.rs");
     labs.ok(QUICK_TEST);
-    labs.ok("find . -type f -newer target/mark -exec touch -d '+2 hours' {} +");
+    // One time for all files: a source that was newer than its build would be rebuilt anyway.
+    labs.ok("find . -type f -newer target/mark -exec touch -d @$((EPOCHSECONDS + 7200)) {} +");
 
     let _bug = on_request_vote(&labs, PANICS);
     labs.fails(QUICK_TEST).has("a server panicked");
@@ -139,7 +138,7 @@ fn another_copy_in_the_same_build_folder_is_never_tested() {
         labs.fails(QUICK_TEST).has("a server panicked");
     }
     copy.ok(&format!("{shared} && {QUICK_TEST}"));
-    labs.ok("LAB_REMEMBER=no make points").has("Lab 3 0 of 100");
+    labs.fails(QUICK_TEST).has("a server panicked");
 }
 
 #[test]
@@ -147,7 +146,7 @@ fn another_copy_in_the_same_build_folder_is_never_tested() {
 fn an_editors_swap_file_rebuilds_nothing() {
     let labs = my_labs();
     labs.ok("cargo test --no-run");
-    let files = ["labrt/src/.mutex.rs.swp", "labrt/src/mutex.rs~", "raft/src/lib.rs~"];
+    let files = ["labrt/src/.lib.rs.swp", "labrt/src/lib.rs~", "raft/src/lib.rs~"];
     let swap_files = files.map(|file| labs.edit(file, "unsaved"));
     labs.ok("cargo test --no-run").lacks("Compiling");
     drop(swap_files);
