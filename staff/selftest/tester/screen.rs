@@ -62,6 +62,9 @@ fn scenario(name: &str, world: &labworld::World) {
         "unwritten" => todo!("Part 9Z: let pigs fly"),
         "verbose" => {
             world.set_conditions(labworld::UNRELIABLE);
+            if name == "first" {
+                world.measures().remarks.lock().push("a view is wrong".to_owned());
+            }
             eprintln!("{}", long("a line"));
             let failure = Failure::safety(&format!("the rule of {name} {}", "is long ".repeat(12)));
             failure.expected("it holds").observed(long("a fact")).hint(long("a hint")).raise()
@@ -189,6 +192,7 @@ fn a_graded_report_fits_a_terminal_and_leads_to_the_whole_one() {
 
         let last = Output(last.to_owned());
         last.has("the rule of first").has("a fact of first ...").has("a hint of first ...");
+        last.has("warning a view is wrong");
         let files = testkit::words(&last.0);
         let read = |ending| {
             let file = files.split(' ').find(|word| word.ends_with(ending)).unwrap();

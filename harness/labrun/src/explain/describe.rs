@@ -254,7 +254,9 @@ impl TestCase {
         record.is_generated = self.test.runs_per_seed > 1 || record.environment.is_some();
         record.details.stall = run.stall;
         if failure.is_some() {
+            // A remark that even a passing run prints is about the solution, and may explain the failure.
             record.details.asides.clone_from(&measures.remarks.lock());
+            record.details.asides.retain(|remark| !self.test.kit.shows_on_a_pass(remark));
         }
         record.cause = failure.as_ref().and(run.cause.clone());
         record
