@@ -40,7 +40,6 @@ pub fn as_own_entry(command: &[u8]) -> Option<&str> {
 /// A command stays in this record even if the servers that applied it crash. Read it with
 /// [`Checker::ask`](crate::Checker::ask).
 #[derive(Debug, Clone, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct Applied {
     /// Each entry as it was first applied. `entries[0]` is index 1.
     entries: Vec<Entry>,

@@ -188,7 +188,7 @@ impl<'a, M: Model> Unanswered<'a, M> {
         let id = self.states.number(state);
         if id == self.successors.len() {
             self.successors.push(Vec::new());
-            self.used.bytes += (size_of::<M::State>() + 8 * size_of::<usize>()) as u64;
+            self.used.bytes += size_of::<(M::State, [usize; 8])>() as u64;
         }
         id
     }
