@@ -72,7 +72,7 @@ function sampledUntil(fields, t) {
  * @returns {FieldChange | undefined}
  */
 function lastGap(fields, t) {
-  const ends = fields.flatMap(({ changes }) => changes.findLast(({ after, at }) => at <= t && at - after > AT_ONCE) ?? []);
+  const ends = fields.map(({ changes }) => changes.findLast(({ after, at }) => at <= t && at - after > AT_ONCE)).filter(Boolean);
   return ends.sort((a, b) => a.at - b.at).at(-1);
 }
 
