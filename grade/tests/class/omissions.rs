@@ -138,7 +138,7 @@ fn without_the_column_a_score_below_the_last_export_is_withheld() {
 
     // Once a roster has shown the cells, leaving it out does not make them blank.
     run(27, " --roster=roster.csv", 0);
-    expect(&run(26, "", 0), "no score is exported, because the earlier run's --roster is missing");
+    expect(&run(26, "", 0), "the earlier run had a --roster; without one, no score is exported");
     assert_eq!(course.scores_in("out/canvas.csv"), "");
 }
 

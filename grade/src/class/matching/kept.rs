@@ -153,9 +153,7 @@ impl Kept {
         let had_column =
             |old: &Sheet| old.unlisted.is_some() || old.file == CANVAS && old.maximum.is_some();
         if !has_roster && self.sheets.iter().any(had_column) {
-            eprintln!(
-                "warning: no score is exported, because the earlier run's --roster is missing"
-            );
+            eprintln!("warning: the earlier run had a --roster; without one, no score is exported");
             sheet.unlisted = Some(sheet.rows.keys().cloned().collect());
         }
     }
