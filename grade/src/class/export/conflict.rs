@@ -83,7 +83,7 @@ impl Choices {
         let student = |it: &String| Some(it.strip_prefix(assignment)?.strip_prefix('=')?.into());
         let [keep_grade, replace_grade] = [&self.keep_grade, &self.replace_grade]
             .map(|names| names.iter().filter_map(student).collect());
-        Choices { keep_grade, replace_grade, ..*self }
+        Choices { replace_grade, keep_grade, ..*self }
     }
 
     /// Returns whether the platform's grade stands. Only naming the student overrides an earlier decision to keep it.
