@@ -10,8 +10,7 @@ use labstress::SlowDisks;
 use labtester::choices::ScenarioFault;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
 use labtester::premises::{
-    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SLOW_SERVER_CRASHED,
-    SNAPSHOT_INSTALLED,
+    ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
 };
 use labtester::{Cluster, Failure, Purpose, requirements, takes_snapshot_at, titles};
 use raftapi::harness::Disk as _;
@@ -42,7 +41,7 @@ fn a_snapshot_is_saved_immediately() {
 #[test]
 fn an_acknowledged_snapshot_survives_a_crash() {
     with_install("crashes right after a snapshot")
-        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED, SLOW_SERVER_CRASHED])
+        .worth(1, &[ENTRIES_DISCARDED, SNAPSHOT_INSTALLED])
         .run(|cluster| {
             for _ in 0..3 {
                 // A follower is down for so many commands that it needs a snapshot.
