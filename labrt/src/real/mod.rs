@@ -50,6 +50,7 @@ struct Run {
     events: Mutex<Option<Sender<Parcel>>>,
     spawned: AtomicU64,
     live: AtomicUsize,
+    has_abandoned: AtomicBool,
     failure: Mutex<Option<Failure>>,
     /// Where the harness wants a copy of the fatal panic.
     panic_slot: Mutex<Arc<OnceLock<Panic>>>,
@@ -265,6 +266,11 @@ pub(crate) fn latest_incarnation(name: &str) -> Option<NodeId> {
 /// If a dying task has waited this long for another, it assumes that the other was abandoned.
 pub(crate) const ABANDONED_AFTER: Duration = Duration::from_millis(80);
 
+/// Returns `true` if any task of this run was abandoned. Until then, a task that has not ended is only slow.
+pub(crate) fn has_abandoned() -> bool {
+    with(|context| context.run.has_abandoned.load(SeqCst))
+}
+
 /// How long a kill waits for the node's tasks to exit. A thread cannot be stopped until it next calls labrt.
 const KILL_PATIENCE: Duration = Duration::from_millis(500);
 
@@ -371,6 +377,7 @@ pub(crate) fn abandon_thread() -> ! {
     if recorded_panics() > 0 {
         dying::fail_unfinished();
     }
+    with(|context| context.run.has_abandoned.store(true, SeqCst));
     dying::release(with(|context| context.heir.take()));
     drop(with(|context| context.live.take()));
     loop {
@@ -456,6 +463,7 @@ pub(crate) fn run(
         events: Mutex::new(Some(send_event)),
         spawned: AtomicU64::new(0),
         live: AtomicUsize::new(0),
+        has_abandoned: AtomicBool::new(false),
         failure: Mutex::new(None),
         panic_slot: Mutex::default(),
         tap: Mutex::new(None),

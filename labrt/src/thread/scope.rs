@@ -244,7 +244,7 @@ impl Drop for Ending<'_> {
         if let Lineage::Real(lineage) = self.lineage {
             lineage.cancel();
             while !self.closed.block_thread(real::ABANDONED_AFTER) {
-                if dying::must_stop() {
+                if dying::must_stop() && real::has_abandoned() {
                     dying::abandon();
                 }
             }

@@ -132,3 +132,19 @@ fn the_owner_of_an_abandoned_task_keeps_its_data() {
         assert_eq!(Arc::strong_count(&data), 3);
     });
 }
+
+#[test]
+fn a_visitor_waits_for_a_scoped_task_that_is_slow_to_notice_a_kill() {
+    crate::really(|| {
+        let (host, (started, has_started)) = (Node::new("host"), labrt::oneshot::channel());
+        let visited = host.clone();
+        let visitor = Node::new("home").spawn(move || {
+            // As on a busy machine, the thread makes no call to labrt for a while.
+            let slow = || (started.send(()), std::thread::sleep(300 * MS));
+            visited.run(|| scope(|tasks| drop(tasks.spawn(slow))))
+        });
+        has_started.wait();
+        host.kill();
+        assert!(visitor.join().expect("the visitor survives").is_err());
+    });
+}
