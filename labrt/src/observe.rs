@@ -22,7 +22,7 @@ pub enum ObserveError {
 /// Calls `look` to read the state of lab code, without side effects on the run.
 ///
 /// While `look` runs, virtual time does not advance, no other task runs, and no random numbers are drawn. `look`
-/// may acquire locks that are not currently held.
+/// may acquire locks that are not currently held. If it notifies a condition variable, no task wakes up.
 ///
 /// Returns `None` if `look` needs a lock that is held, uses a part of labrt that could affect the run (such
 /// as channels, spawning or randomness), or panics.

@@ -180,8 +180,11 @@ impl Condvar {
     }
 
     #[track_caller]
-    fn notify<R>(&self, wake: impl FnOnce(&mut Kernel, Key) -> R) -> R {
-        observe::abort_if_observing();
+    fn notify<R: Default>(&self, wake: impl FnOnce(&mut Kernel, Key) -> R) -> R {
+        // Many solutions notify after every access to their state. A reader has changed nothing that a task waits for.
+        if observe::is_observing() {
+            return R::default();
+        }
         stall::may_stall(stall::StallPoints::BothSides);
         let woken = kernel::with(|kernel| wake(kernel, self.key()));
         after_notify();

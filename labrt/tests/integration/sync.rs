@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{MS, at_most, join_all, on_both_engines, spawn_all};
+use super::{MS, at_most, for_many_seeds, join_all, on_both_engines, spawn_all};
 use labrt::node::Node;
 use labrt::rand::{rng, stream};
 use labrt::sim::{Config, Preempt, check_determinism, run};
@@ -226,6 +226,19 @@ fn preemption_finds_a_lost_update() {
     assert_eq!(lost(Preempt::Probability(0.0)), 0);
     assert!(lost(Preempt::Probability(0.5)) > 80);
     assert!(lost(Preempt::BySeed) > 20);
+}
+
+#[test]
+fn an_observation_may_notify_but_wakes_nobody() {
+    for_many_seeds(|| {
+        let shared = Arc::new((Mutex::new(7), Condvar::new()));
+        let other = shared.clone();
+        let waiter = thread::spawn(move || other.1.wait_for(&mut other.0.lock(), 100 * MS));
+        time::sleep(10 * MS);
+        let look = || (*shared.0.lock(), shared.1.notify_one(), shared.1.notify_all());
+        assert_eq!(sim::observe(look), Some((7, false, 0)));
+        assert!(waiter.join().unwrap().timed_out());
+    });
 }
 
 /// Runs three tasks that contend for two locks, and events that observe the value behind one of them.
