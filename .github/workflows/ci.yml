@@ -17,7 +17,7 @@ jobs:
         stages:
           - test packages
           - e2e
-          - lint portability wine
+          - lint
           - determinism seeds browser
           - solutions mutants
           - book
@@ -39,13 +39,6 @@ jobs:
           key: cargo-${{ matrix.stages }}-${{ hashFiles('.ci/run') }}
       - name: Tools that are installed
         run: sudo apt-get update -qq && sudo apt-get install -y -qq gdb strace shellcheck mypy pyflakes3
-      - if: contains(matrix.stages, 'wine')
-        run: sudo apt-get install -y -qq --no-install-recommends wine wine64 wine64-preloader gcc-mingw-w64-x86-64-win32
-      - if: contains(matrix.stages, 'wine')
-        name: micromamba, which downloads Microsoft's runtime
-        uses: mamba-org/setup-micromamba@v3
-        with:
-          init-shell: none
       - run: .ci/run ${{ matrix.stages }}
   # What students and instructors run on a Mac. The sandbox there has only resource limits.
   macos:

@@ -54,6 +54,7 @@ jobs:
           - newest-rust
           - macos
           - macos-link
+          - wine
           - wine-traces
           - mingw-traces
           - arm-traces
@@ -62,7 +63,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt
-      - if: matrix.stage == 'wine-traces'
+      - if: startsWith(matrix.stage, 'wine')
         name: micromamba, which downloads Microsoft's runtime
         uses: mamba-org/setup-micromamba@v3
         with:
