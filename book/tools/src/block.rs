@@ -12,7 +12,7 @@
 
 use std::fs;
 
-use labrecord::Root;
+use labbase::Root;
 use walkdir::{DirEntry, WalkDir};
 
 pub(crate) const LANGUAGES: [&str; 2] = ["en", "zh"];

@@ -30,7 +30,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Parser, Subcommand};
-use labrecord::Root;
+use labbase::Root;
 
 #[derive(Debug, Parser)]
 #[command(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use labrecord::Root;
+use labbase::Root;
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag};
 
 use crate::block::{Block, LANGUAGES, blocks, pages};

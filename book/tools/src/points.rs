@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::{fs, path::Path};
 
-use labrecord::Root;
+use labbase::Root;
 use serde::Deserialize;
 
 use crate::block::{Page, pages_and_documents};

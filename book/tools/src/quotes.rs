@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use labrecord::Root;
+use labbase::Root;
 
 use crate::block::{blocks, pages_and_documents};
 

@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use labrecord::Root;
+use labbase::Root;
 use regex::Regex;
 
 use crate::block::pages_and_documents;

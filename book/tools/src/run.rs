@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use labrecord::Root;
+use labbase::Root;
 use regex::Regex;
 
 use crate::block::{Block, Page, blocks, pages_and_documents};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
-use labrecord::Root;
+use labbase::Root;
 use labstudent::commands::doctor::{self, Finding, bad, good, note};
 
 use crate::grading::compiler::Compiler;

@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
+use labbase::Root;
 use lablearn::handout::update::Handout;
 use lablearn::handout::{self, DEFAULT_FOLDER, MOVE_IT, Reader, Tree, folder, staff, titled};
-use labrecord::Root;
 use labworkspace::cargo;
 
 use crate::files::scratch::Scratch;

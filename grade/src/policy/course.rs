@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::Root;
+use labbase::Root;
 use serde::Deserialize;
 
 use super::late::{Clock, check_grace};

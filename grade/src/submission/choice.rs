@@ -60,7 +60,7 @@ impl Found {
         }
     }
 
-    /// Moves the repository's optional labs out of `labs`, as `labrecord::Root` does for a workspace on disk.
+    /// Moves the repository's optional labs out of `labs`, as `labbase::Root` does for a workspace on disk.
     fn lift_labs(&mut self) {
         fn lift<T>(map: &mut BTreeMap<String, T>, place: impl Fn(String) -> String) {
             *map = mem::take(map).into_iter().map(|(path, value)| (place(path), value)).collect();

@@ -11,7 +11,7 @@ pub fn report(files: &Files, labs: &Labs) -> Report {
 
 #[cfg(test)]
 mod tests {
-    use labrecord::Root;
+    use labbase::Root;
 
     use labworkspace::files::workspace;
 

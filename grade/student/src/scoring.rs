@@ -3,9 +3,10 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use anyhow::{Context as _, Result};
+use labbase::Root;
 use labrecord::shell::MAKE;
 use labrecord::standing::rounded;
-use labrecord::{Root, RunRecord, Seed, Verdict, ViewViolation, words, wrap};
+use labrecord::{RunRecord, Seed, Verdict, ViewViolation, words, wrap};
 use labscan::course::Course;
 use labscan::rubric::{self, Rubric};
 use labscan::scorecard::{self, Mark};

@@ -8,7 +8,8 @@ use std::env::consts::FAMILY;
 use std::fs;
 use std::path::Path;
 
-use labrecord::{Root, rust_files};
+use labbase::Root;
+use labrecord::rust_files;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 use syn::{Attribute, Item};

@@ -56,8 +56,7 @@ pub use explained::{RenderOptions, Rendered, test_line};
 pub use former_titles::RENAMED;
 #[doc(hidden)]
 pub use labbase::{
-    About, MAX_FILE_MIB, Root, ensure_memory, excerpt, read_text, read_text_within, rust_files,
-    shell,
+    About, MAX_FILE_MIB, ensure_memory, excerpt, read_text, read_text_within, rust_files, shell,
 };
 #[doc(hidden)]
 pub use layout::{LABELS, command_line, labelled_line, rows, set_width, width, wrap};

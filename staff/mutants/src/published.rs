@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::Result;
-use labworkspace::files::workspace::Root;
+use labbase::Root;
 
 use crate::mutant::Mutant;
 use crate::table::{self, Counts};

@@ -26,7 +26,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use labrecord::Root;
+use labbase::Root;
 use play::about;
 use scenario::Scenario;
 

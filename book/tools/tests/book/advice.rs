@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::{env, fs};
 
-use labrecord::Root;
+use labbase::Root;
 use regex::Regex;
 use walkdir::WalkDir;
 

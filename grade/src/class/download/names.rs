@@ -5,7 +5,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
-use labrecord::Root;
+use labbase::Root;
 
 use super::adapter::Upload;
 use super::entry::{Attempt, Entry};

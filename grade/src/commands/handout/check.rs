@@ -4,7 +4,8 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use labrecord::{Cause, Record, Root, RunRecord};
+use labbase::Root;
+use labrecord::{Cause, Record, RunRecord};
 
 use crate::files::workspace;
 use crate::labs::Labs;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use humantime::format_duration;
+use labbase::Root;
 use lablearn::handout::Reader;
-use labrecord::Root;
 
 use super::selection::Selection;
 use super::vendor::vendor;

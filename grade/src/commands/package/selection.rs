@@ -4,8 +4,8 @@
 //! file of its own, with only the settings that apply, and without comments or the deadlines of the term.
 
 use anyhow::{Context as _, Result, ensure};
+use labbase::Root;
 use lablearn::handout::Reader;
-use labrecord::Root;
 use serde_json::{Value, json};
 
 use crate::class::grade::rounded;

@@ -1,7 +1,7 @@
 //! Determines what a grading run covers: either a course assignment, or the labs and tests selected by flags.
 
 use anyhow::{Result, ensure};
-use labrecord::Root;
+use labbase::Root;
 
 use super::Options;
 use crate::labs::{Choice, Labs};

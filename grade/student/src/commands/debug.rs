@@ -9,7 +9,8 @@ use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::{Root, Stop};
+use labbase::Root;
+use labrecord::Stop;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Labs, crates_of};
 

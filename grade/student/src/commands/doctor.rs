@@ -7,7 +7,8 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use labrecord::{About, Root, RunRecord, Verdict};
+use labbase::Root;
+use labrecord::{About, RunRecord, Verdict};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 use labworkspace::release;

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
-use labrecord::{Root, words};
+use labbase::Root;
+use labrecord::words;
 use labscan::course::supplied_reminder;
 use labscan::dependencies::builds_supplied;
 use labworkspace::files::workspace;

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use console::Term;
-use labrecord::{RenderOptions, Root, Seed};
+use labbase::Root;
+use labrecord::{RenderOptions, Seed};
 use labscan::sources::Sources;
 use labsupervisor::reported;
 use labworkspace::files::workspace;

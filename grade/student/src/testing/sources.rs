@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use labrecord::Root;
+use labbase::Root;
 use labscan::clock::expire_future_builds;
 use labscan::sources::Sources;
 use labworkspace::labs::{Lab, Labs};

@@ -8,7 +8,7 @@ use std::fs::{self, File, FileTimes};
 use std::path::Path;
 
 use anyhow::Result;
-use labrecord::Root;
+use labbase::Root;
 use labscan::clock::expire_future_builds;
 use labworkspace::files::{Files, workspace};
 use labworkspace::labs::packages::Packages;

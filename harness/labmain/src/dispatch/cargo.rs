@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, io, thread};
 
-use labrecord::Root;
+use labbase::Root;
 use labscan::manifest::Lab;
 use labsupervisor::arguments::{self, Arguments};
 use serde::Deserialize;

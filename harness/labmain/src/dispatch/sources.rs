@@ -5,7 +5,8 @@
 use std::fs;
 use std::path::Path;
 
-use labrecord::{Root, rust_files};
+use labbase::Root;
+use labrecord::rust_files;
 use labscan::manifest::Lab;
 use labscan::syntax::{tokenize, with_parser_stack};
 use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};

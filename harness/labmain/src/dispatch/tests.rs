@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use labrecord::Root;
+use labbase::Root;
 use labscan::manifest;
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::env;
 use std::path::PathBuf;
 
-use labrecord::Root;
+use labbase::Root;
 use labscan::manifest::{self, Lab};
 use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};

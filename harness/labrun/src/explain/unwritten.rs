@@ -6,7 +6,8 @@
 use std::fs;
 use std::time::Duration;
 
-use labrecord::{Cause, Root, rust_files};
+use labbase::Root;
+use labrecord::{Cause, rust_files};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
 

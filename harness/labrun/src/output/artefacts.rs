@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-use labrecord::{Root, RunRecord, Seed};
+use labbase::Root;
+use labrecord::{RunRecord, Seed};
 use labrt::place::with_slashes;
 use labsupervisor::remembered::{self, Remembered, stem};
 use labsupervisor::variables::Values;

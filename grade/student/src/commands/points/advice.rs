@@ -2,9 +2,10 @@
 
 use std::path::{MAIN_SEPARATOR, Path};
 
+use labbase::Root;
 use labrecord::shell::{self, MAKE};
 use labrecord::standing::failures_in_order;
-use labrecord::{Root, RunRecord, words};
+use labrecord::{RunRecord, words};
 use labscan::course::{Course, learn_command};
 use labscan::dependencies::{added, correct_advice};
 use labscan::simulated::SIMULATED;

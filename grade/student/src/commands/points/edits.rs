@@ -4,8 +4,9 @@
 use std::fs;
 
 use anyhow::{Context as _, Result};
+use labbase::Root;
 use labrecord::shell::MAKE;
-use labrecord::{Root, wrap};
+use labrecord::wrap;
 use labscan::dependencies;
 use labscan::work::Work;
 use labworkspace::files::workspace::{self, PRISTINE};

@@ -9,7 +9,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::Result;
-use labrecord::{Root, RunRecord, wrap};
+use labbase::Root;
+use labrecord::{RunRecord, wrap};
 use labsupervisor::outcome::is_disturbed;
 use labworkspace::files::text::counted;
 use labworkspace::files::{read_json, replace};

@@ -5,7 +5,7 @@
 use std::fs;
 
 use anyhow::{Context as _, Error, Result};
-use labrecord::Root;
+use labbase::Root;
 use labworkspace::files::tarball;
 use labworkspace::files::workspace::{self, PRISTINE};
 use labworkspace::labs::{Lab, Labs, crates_of};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use labrecord::Root;
+use labbase::Root;
 use labworkspace::files::edits::is_unedited;
 use labworkspace::files::workspace::{HELD, is_source_of};
 use labworkspace::files::{Files, has_extension};

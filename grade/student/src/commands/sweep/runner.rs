@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use labrecord::{About, Root, RunRecord, Seed};
+use labbase::Root;
+use labrecord::{About, RunRecord, Seed};
 use labscan::course::Course;
 use labsupervisor::remembered::Remembered;
 use labworkspace::cargo::target;
