@@ -69,6 +69,19 @@ impl LiveTask {
     pub const REPLY: &str = "a reply";
     /// The value of [`waits_for`](Self::waits_for) while the task waits on a condition variable.
     pub const CONDVAR: &str = "a condition variable";
+    pub(crate) const MESSAGE: &str = "a message";
+    pub(crate) const SELECT: &str = "one of several channel operations";
+    pub(crate) const JOIN: &str = "a task to end";
+    pub(crate) const SCOPE: &str = "its scoped tasks";
+
+    /// Returns `true` if the task waits as one does that merely has no work.
+    #[doc(hidden)]
+    pub fn is_idle(&self) -> bool {
+        matches!(
+            self.waits_for,
+            Some(Self::MESSAGE | Self::CONDVAR | Self::SELECT | Self::JOIN | Self::SCOPE)
+        )
+    }
 }
 
 /// The error returned when a node is dead, or is killed before the work is complete.

@@ -22,7 +22,7 @@ use crate::foreign;
 use crate::guard::Guarded;
 use crate::kernel::NodeId;
 use crate::mode::{Mode, ask, is_real_time, mode};
-use crate::node::Killed;
+use crate::node::{Killed, LiveTask};
 use crate::oneshot;
 use crate::outside::OsThread;
 use crate::real;
@@ -197,7 +197,7 @@ impl<T> JoinHandle<T> {
         if let Some(os_thread) = &self.os_thread {
             os_thread.join()?;
         }
-        let end = self.end.wait_for("a task to end");
+        let end = self.end.wait_for(LiveTask::JOIN);
         end.ok_or_else(|| Box::new(Killed) as _)
     }
 

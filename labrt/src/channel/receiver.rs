@@ -18,6 +18,7 @@ use super::{RecvError, RecvTimeoutError, TryRecvError};
 use crate::debugger;
 use crate::dying;
 use crate::mode::is_real_time;
+use crate::node::LiveTask;
 use crate::stall;
 use crate::task::{self, Woken};
 use crate::time::Instant;
@@ -137,7 +138,7 @@ impl<T> Receiver<T> {
             }
             _ => (None, deadline),
         };
-        park("a message", key.as_slice(), until)
+        park(LiveTask::MESSAGE, key.as_slice(), until)
     }
 
     #[track_caller]

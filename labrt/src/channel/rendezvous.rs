@@ -20,6 +20,7 @@ use super::waiter::{Claim, Content, Packet, Side, Waiter};
 use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
 use crate::kernel::Key;
 use crate::live::Live;
+use crate::node::LiveTask;
 use crate::stall;
 use crate::task::Woken;
 use crate::time::Instant;
@@ -163,7 +164,7 @@ impl Rendezvous {
                 }
             }
             let limit = deadline.filter(|_| !late);
-            match park("a message", &[waiter.packet.key()], limit) {
+            match park(LiveTask::MESSAGE, &[waiter.packet.key()], limit) {
                 Woken::Notified => {}
                 Woken::TimedOut => late = limit.is_some_and(|limit| limit <= Instant::now()),
                 Woken::Refused => return Some(Err(RecvTimeoutError::Disconnected)),
@@ -442,7 +443,7 @@ fn take_from(waiter: &Waiter) -> Option<Parcel> {
             waiter.notify();
             notified = true;
         }
-        if park("a message", &[waiter.packet.key()], None) == Woken::Refused {
+        if park(LiveTask::MESSAGE, &[waiter.packet.key()], None) == Woken::Refused {
             waiter.packet.withdraw(Side::Receiving);
             waiter.notify();
             return None;

@@ -19,6 +19,7 @@ use crate::backend::Job;
 use crate::guard::Guarded;
 use crate::kernel::{self, Key, Kind, NodeId};
 use crate::mode::{Mode, act, mode};
+use crate::node::LiveTask;
 use crate::outside::{OsThread, OsThreads};
 use crate::{dying, oneshot, real, stall, task};
 
@@ -66,7 +67,7 @@ where
         result.map_or_else(|payload| (None, Some(payload)), |v| (Some(v), None));
     let ending = Ending { lineage: &scope.lineage, key, closed, panic: &mut panic };
     let waited =
-        if value.is_some() { ending.closed.try_wait_for("its scoped tasks") } else { Ok(None) };
+        if value.is_some() { ending.closed.try_wait_for(LiveTask::SCOPE) } else { Ok(None) };
     drop(ending);
 
     let value = value.unwrap_or_else(|| panic::resume_unwind(panic.expect("`f` has panicked")));

@@ -9,11 +9,9 @@ use crate::channel::os_threads::{in_turn, needs_turn, park, wake_one};
 use crate::channel::waiter::{Claim, Side};
 use crate::kernel::Key;
 use crate::mode::is_real_time;
+use crate::node::LiveTask;
 use crate::task::Woken;
 use crate::time::Instant;
-
-/// What reports say that a blocked `select!` waits for.
-const WAITS_FOR: &str = "one of several channel operations";
 
 impl<'a> Select<'a> {
     /// Blocks until an operation is ready, and selects it. Returns `None` at the deadline, or if the task is dying.
@@ -32,7 +30,7 @@ impl<'a> Select<'a> {
             }
             let mut keys = self.wait_keys();
             let waiting = Waiting::new(self, &mut keys);
-            let woken = park(WAITS_FOR, &keys, self.next_due(deadline));
+            let woken = park(LiveTask::SELECT, &keys, self.next_due(deadline));
             if let Some((index, claim)) = waiting.claimed() {
                 return self.commit(index, Some(claim));
             }
@@ -79,7 +77,7 @@ impl<'a> Select<'a> {
             for (channel, side) in self.arms.iter().filter_map(|arm| arm.rendezvous()) {
                 keys.push(channel.watch(side));
             }
-            match park(WAITS_FOR, &keys, self.next_due(deadline)) {
+            match park(LiveTask::SELECT, &keys, self.next_due(deadline)) {
                 Woken::Notified => {}
                 Woken::TimedOut => late = has_passed(deadline),
                 Woken::Refused => return None,

@@ -18,15 +18,6 @@ const LONG: Micros = 100_000;
 /// The tester's task that receives from `apply`, and calls `snapshot`.
 const SERVICE: &str = "tester: service";
 
-/// What a task waits for when it merely has no work.
-const IDLE: [&str; 5] = [
-    "a message",
-    LiveTask::CONDVAR,
-    "one of several channel operations",
-    "a task to end",
-    "its scoped tasks",
-];
-
 /// Adds an event for each line at which a blocked server's tasks wait. A server is blocked if a call from a peer or
 /// from the test is stuck in it, and one of its own tasks is stuck too, other than for lack of work. It is
 /// also blocked if its service is stuck in `snapshot`, and only that event names its task.
@@ -65,7 +56,7 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
             .collect();
         stuck.sort_by_key(|(since, _)| *since);
         for (since, task) in stuck {
-            let is_idle = is_own(task) && task.waits_for.is_some_and(|what| IDLE.contains(&what));
+            let is_idle = is_own(task) && task.is_idle();
             let counts = is_here(task) && since + LONG <= run.end && !is_idle;
             if counts && task.at.is_some_and(|at| is_under_test(solution, at)) {
                 let kind = |task: &LiveTask| {
