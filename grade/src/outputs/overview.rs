@@ -24,7 +24,10 @@ const REPLACED: &str = "its time in --times is that of the upload it replaced; i
 
 /// The concerns that may leave a student without a correct score, most urgent first, each with advice.
 const URGENT: [(Note, &str); 22] = [
-    (Note::Unreadable, "Repack the submission and rerun the grader."),
+    (
+        Note::Unreadable,
+        "Repack the submission and rerun the grader. To give a 0, write `nobody` for it in matches.csv.",
+    ),
     (Note::GraderFailed, "Rerun the grader. If it fails again, enter a score on your platform."),
     (Note::Unfinished, "Rerun the grader to finish the remaining tests, or give it more time."),
     (Note::Rejected, "Read the flagged code, then accept it or uphold the rejection."),

@@ -101,6 +101,14 @@ fn each_printed_command_has_the_choices_that_were_already_given() {
         assert_eq!(course.scores_in(export), "Al,11,,31.5 Bo,12,,0");
         paste(&course, &printed, "keep the platform's 20", 0);
         assert_eq!(course.scores_in(export), "Al,11,,31.5");
+
+        course.export_from_canvas(35, ["33", "21"]);
+        let mut printed = course.run(RUN, i32::from(policy == late));
+        if policy == TERM {
+            printed = course.run_term(&[], 1);
+        }
+        paste(&course, &printed, "replace all of these grades", 0);
+        assert_eq!(course.scores_in(export), "Al,11,,31.5 Bo,12,,0");
     }
 }
 

@@ -74,6 +74,13 @@ impl Choices {
         Remedy::new("replace all of these zeros", "--replace-zeros")
     }
 
+    /// Returns what replaces these students' grades at once, as after a change to the policy, if there are several.
+    pub(crate) fn for_grades(names: &[impl AsRef<str>]) -> Option<Remedy> {
+        let option = |name| format!("--replace-grade {}", quoted(name));
+        let options: Vec<_> = names.iter().map(AsRef::as_ref).map(option).collect();
+        (names.len() > 1).then(|| Remedy::new("replace all of these grades", &options.join(" ")))
+    }
+
     pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
         self.keep_grade.iter().chain(&self.replace_grade)
     }

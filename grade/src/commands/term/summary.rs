@@ -78,6 +78,7 @@ impl Term {
     /// Returns the students who have each note, and what settles it for each.
     fn cases(&self, command: &str) -> BTreeMap<Note, Cases> {
         let mut all: BTreeMap<Note, Cases> = BTreeMap::new();
+        let mut disputed = Vec::new();
         for (n, Assignment { name, .. }) in self.course.assignments.iter().enumerate() {
             for account in &self.accounts {
                 let Entry { notes, remedies, score, verdict, .. } = &account.entries[n];
@@ -87,7 +88,9 @@ impl Term {
                     let cases = all.entry(conflict.note().into()).or_default();
                     if conflict.note() == OfRun::OtherGrade {
                         cases.remedies.push(format!("{who}: {}", conflict.values()));
-                        let options = conflict.remedies(&format!("{name}={member}"));
+                        let argument = format!("{name}={member}");
+                        let options = conflict.remedies(&argument);
+                        disputed.push(argument);
                         cases
                             .remedies
                             .extend(options.iter().map(|it| format!("  {}", it.after(command))));
@@ -105,6 +108,9 @@ impl Term {
         }
         if let Some(zeros) = all.get_mut(&OfRun::OtherZero.into()) {
             zeros.remedies.push(Choices::for_zeros().after(command));
+        }
+        if let Some(remedy) = Choices::for_grades(&disputed) {
+            all.entry(OfRun::OtherGrade.into()).or_default().remedies.push(remedy.after(command));
         }
         all
     }
