@@ -7,7 +7,7 @@
 //! in which pending operations have taken effect, and that A's are a *subset* of B's. Then searching from A covers
 //! everything that is reachable from B. So if A has been visited, B is skipped.
 
-use std::hash::{BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasherDefault, DefaultHasher, Hash, Hasher};
 
 /// Spreads the bits of `x` over the whole word (the finalizer of splitmix64).
 fn mix(x: u64) -> u64 {
@@ -18,6 +18,33 @@ fn mix(x: u64) -> u64 {
 
 #[allow(clippy::disallowed_types, reason = "it is never iterated, so its order does not matter")]
 pub(crate) type Map<K, V> = std::collections::HashMap<K, V, BuildHasherDefault<DefaultHasher>>;
+
+/// The hash of a model's state, and an estimate of the memory that it owns. Only hashing can look inside a state.
+#[derive(Default)]
+pub(crate) struct Measure {
+    hasher: DefaultHasher,
+    pub(crate) bytes: u64,
+}
+
+impl Measure {
+    pub(crate) fn of(state: &impl Hash) -> Self {
+        let mut measure = Self::default();
+        state.hash(&mut measure);
+        measure
+    }
+}
+
+impl Hasher for Measure {
+    fn write(&mut self, bytes: &[u8]) {
+        // Each piece, such as a string in a list, usually comes with a pointer and a length.
+        self.bytes += bytes.len() as u64 + 16;
+        self.hasher.write(bytes);
+    }
+
+    fn finish(&self) -> u64 {
+        self.hasher.finish()
+    }
+}
 
 /// The set of operations that have taken effect, stored as two bitsets: one for operations that returned, and one for
 /// pending (open) operations.
@@ -93,7 +120,7 @@ pub(crate) struct Cache<S> {
     entries: Map<u64, Entry<S>>,
     /// The number of bitset words compared so far.
     pub(crate) compared: u64,
-    /// The size of the cached positions in bytes, excluding any heap data owned by their states. The size is computed
+    /// The size of the cached positions in bytes, to which the caller adds what their states own. The size is computed
     /// from contents rather than allocations, so it is the same on every machine.
     pub(crate) bytes: u64,
 }

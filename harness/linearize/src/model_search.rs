@@ -3,12 +3,12 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::Hasher as _;
 use std::mem;
 use std::sync::Arc;
 
 use crate::budget::Budget;
-use crate::cache::{Cache, Placed};
+use crate::cache::{Cache, Measure, Placed};
 use crate::history::OpId;
 use crate::list::{Event, List, in_order};
 use crate::model::{Counterexample, History, Model, Operation, Verdict};
@@ -21,7 +21,7 @@ const FEW: usize = 2;
 /// for an example.
 ///
 /// Each key gets the full `budget`, so a hard key cannot hide a violation in another. The memory
-/// limit does not count heap memory owned by the model's states. If there are several violations,
+/// that a state owns is estimated from what it hashes. If there are several violations,
 /// the one whose operation returned first is reported.
 pub fn check_model<M: Model>(
     model: &M,
@@ -259,8 +259,9 @@ impl<'a, M: Model> Search<'a, M> {
             }
             let Some(next) = untried.moves.pop() else { return false };
             self.flip(next.item);
-            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&next.state);
-            if self.cache.visit(&self.placed, &next.state, hash) {
+            let measure = Measure::of(&next.state);
+            if self.cache.visit(&self.placed, &next.state, measure.finish()) {
+                self.cache.bytes += measure.bytes;
                 if self.is_answered(next.item) {
                     self.list.remove(next.item);
                 }

@@ -12,7 +12,7 @@ use std::hash::Hash;
 use std::rc::Rc;
 
 use crate::budget::Budget;
-use crate::cache::Map;
+use crate::cache::{Map, Measure};
 use crate::model::{Model, Operation};
 
 /// The cost of looking up a successor, in comparisons.
@@ -188,7 +188,8 @@ impl<'a, M: Model> Unanswered<'a, M> {
         let id = self.states.number(state);
         if id == self.successors.len() {
             self.successors.push(Vec::new());
-            self.used.bytes += size_of::<(M::State, [usize; 8])>() as u64;
+            let owned = Measure::of(&self.states.values[id]).bytes;
+            self.used.bytes += size_of::<(M::State, [usize; 8])>() as u64 + owned;
         }
         id
     }

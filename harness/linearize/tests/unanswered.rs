@@ -116,3 +116,47 @@ fn all_writes_may_be_unanswered_from_the_start() {
     let again = perform(&mut history, None, 100);
     assert_eq!(culprit(&history, true), Some(again));
 }
+
+/// `Some` appends an entry, and `None` reads the log.
+struct Log;
+
+impl Model for Log {
+    type Op = Option<String>;
+    type Output = Vec<String>;
+    type State = Vec<String>;
+
+    fn initial(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn step(
+        &self,
+        log: &Vec<String>,
+        op: &Self::Op,
+        read: Option<&Vec<String>>,
+    ) -> Option<Vec<String>> {
+        (op.is_some() || read.is_none_or(|read| read == log)).then(|| [log, op.as_slice()].concat())
+    }
+}
+
+#[test]
+fn the_memory_that_states_own_counts_towards_the_limit() {
+    let check = |appends_between_reads: usize| {
+        let (mut history, mut log) = (History::default(), Vec::new());
+        for n in 1..=100 {
+            log.push(format!("entry {n}"));
+            let append = history.call("C", Duration::ZERO, log.last().cloned());
+            if n % 10 != 1 {
+                history.returned(append, Duration::ZERO, Vec::new());
+            }
+            if n % appends_between_reads == 0 {
+                let read = history.call("C", Duration::ZERO, None);
+                history.returned(read, Duration::ZERO, log.clone());
+            }
+        }
+        // The steps would not fill this memory with states that own nothing.
+        check_model(&Log, &history, Budget { steps: 20_000, bytes: 8 << 20, ..Budget::default() })
+    };
+    assert!(matches!(check(100), Verdict::Unknown { used_up: "memory", .. }));
+    assert!(matches!(check(5), Verdict::Linearizable(_)));
+}
