@@ -200,6 +200,18 @@ fn only_a_raft_with_neither_a_view_nor_fields_is_sent_to_the_book() {
     }
 }
 
+#[test]
+fn the_short_report_sends_such_a_raft_to_the_book_too() {
+    let scratch = tempfile::tempdir().unwrap();
+    let records = scratch.path().join("records.jsonl");
+    let variables = [(ASKS, "yes"), (DEBUG, "missing"), ("LAB_RECORDS", records.to_str().unwrap())];
+    fails(LAB, &variables, |cluster| blame_the_leader(cluster));
+    let record: labrun::RunRecord =
+        serde_json::from_str(&fs::read_to_string(records).unwrap()).unwrap();
+    let short = record.short(21, "report.txt", None);
+    assert!(short.contains("raft/book/en/event-loops.md"), "{short}");
+}
+
 fn without_state<S: FnOnce()>(run: S) -> std::process::Output {
     again::<S>(&[(ASKS, "yes"), (DEBUG, "missing")], run)
 }

@@ -73,6 +73,7 @@ impl Sampling {
         let details = &mut failed.record.details;
         if self.lacks_view && cause.is_some() {
             details.fields = Some(fields::NO_STATE.to_owned());
+            details.key_fields.clone_from(&details.fields);
         } else if let Some(blamed) = &self.blamed
             && let Some(summary) = fields::summary(fields, blamed, &self.keys)
         {
