@@ -66,6 +66,12 @@ function withServiceFields(run) {
   return { ...run, fields };
 }
 
+/// Makes the first eight operations part of the contradiction, which is more than the report's events have room for.
+function withOldEvidence(run) {
+  return { ...run, operations: run.operations.map((operation, n) => (n < 8 ? { ...operation, mark: "against" } : operation)) };
+}
+
+write("old-evidence", withOldEvidence(read("executed-twice")));
 write("service-fields", withServiceFields(read("executed-twice")));
 write("partial", partial(read("stale-read")));
 write("deadlock", withCycle(read("deadlock")));
