@@ -117,15 +117,16 @@ function dateOfChange({ after, at, term }) {
 }
 
 /**
- * Formats when a field last changed. In a later gap it may have changed and changed back, so the date includes that.
+ * Formats when a field last changed. In a later gap it may have changed and changed back, so the date is only the earliest
+ * possible one. A date in an earlier term would suggest a stale field, so it becomes an interval that reaches the gap.
  * @param {FieldChange} change
  * @param {FieldChange} [gap] See `lastGap`.
  */
 function dateOfValue(change, gap) {
   if (change.value === null || !(gap?.at > change.at)) return dateOfChange(change);
+  if (gap.term === change.term) return `≥${dateOfChange({ ...change, at: change.after })}`;
   const times = dateOfChange({ ...gap, after: change.after, term: null });
-  if (change.term === null || gap.term === null) return times;
-  return `${times} T${change.term}${gap.term === change.term ? "" : `-T${gap.term}`}`;
+  return change.term === null || gap.term === null ? times : `${times} T${change.term}-T${gap.term}`;
 }
 
 /** @type {number} The server whose fields were last listed first. */
@@ -268,7 +269,7 @@ function drawFields(app) {
     whyNoFields(recording),
     app.query.trim() && (found.length ? "Only the fields that match the search are listed (Esc)." : "No field matches the search, so all are listed."),
     listed.some(wordOf) && "The report names the marked fields.",
-    lastGap(ofGroup, app.t) && "An interval spans skipped samples, in which a value may have changed and changed back.",
+    lastGap(ofGroup, app.t) && "An interval or ≥ allows for skipped samples, in which a value may have changed and changed back.",
   ];
   const content = make("div", "", make("p", "hint", notes.filter(Boolean).join(" ")), ...tables);
   panel.replaceChildren(content);

@@ -120,8 +120,10 @@ async function checkFields(tab, { run, servers }) {
       assert.equal(value, known.value, about);
       assert.equal(doubt, until < t ? `last seen at ${(until / 1e6).toFixed(3)} s` : "", about);
       assert.ok(latest.value || doubt, about);
-      // A field may have changed and changed back in any gap, so its date must reach to the last one.
-      const end = gap?.at > at ? gap : known, terms = [...new Set([term, end.term])];
+      // A field may have changed and changed back in any gap, so its date must be open or reach to the last one.
+      const isOpen = gap?.at > at && gap.term === term;
+      assert.equal(date.startsWith("≥"), isOpen, `${about}: ${date}`);
+      const end = isOpen ? { at: known.after, term } : gap?.at > at ? gap : known, terms = [...new Set([term, end.term])];
       assert.ok(date.endsWith(`${milliseconds(end.at)} s${terms.includes(null) ? "" : ` T${terms.join("-T")}`}`), `${about}: ${date}`);
       assert.ok(end.at - known.after < 1000 || date.startsWith(`${milliseconds(known.after)}-`), `${about}: ${date}`);
       assert.ok(!isNamed || name.includes(`"${key}"`) || name.toLowerCase().replaceAll("_", "").split(/\W/).some((part) => part && report.includes(part)), about);
