@@ -126,7 +126,9 @@ fn an_edit_is_tested_after_the_clock_has_gone_back() {
 #[ignore = "end to end"]
 fn another_copy_in_the_same_build_folder_is_never_tested() {
     let labs = my_labs();
-    labs.ok("rm -rf ../copy && mkdir ../copy && tar -c --exclude=./target . | tar -xC ../copy");
+    labs.ok("rm -rf ../copy && mkdir ../copy");
+    // This format keeps the files' exact times, so the copy looks unchanged to cargo.
+    labs.ok("tar --format=posix -c --exclude=./target . | tar -xC ../copy");
     let copy = labs.join("../copy");
     let shared = format!("export CARGO_TARGET_DIR='{}/target'", labs.0.display());
     let _bug = on_request_vote(&labs, PANICS);
