@@ -37,7 +37,7 @@ const URGENT: [(Note, &str); 22] = [
     ),
     (
         Note::OtherZero,
-        "It may be an automatic 0 for work that came late, or one that staff entered.",
+        "It may be an automatic 0 for work that came late, or one that staff entered. --replace-zeros replaces them all.",
     ),
     (
         Note::OtherGrade,

@@ -13,6 +13,7 @@ use crate::class::gradebook::{Marks, Row, StudentScore};
 use crate::class::note::{Note, Remedy};
 use crate::files::text::clip;
 use crate::maps::grouped;
+use crate::policy::late::Late;
 
 /// The page initially shows at most this many failed tests. The remaining tests are in a collapsed section.
 const TESTS: usize = 12;
@@ -71,7 +72,9 @@ impl<'a> Page<'a> {
         let sheet = self.overview.book.export(&[]).map(|(sheet, _)| &*sheet.file);
         // `grades.csv` is not linked, since its points precede late penalties and any review.
         let export = sheet.map(|file| ("Scores to upload", file));
-        for (label, file) in [("Final scores", "students-excel.csv")].into_iter().chain(export) {
+        let is_deferred = self.overview.book.late.as_ref().is_some_and(Late::is_deferred);
+        let scores = if is_deferred { "Scores before late penalties" } else { "Scores" };
+        for (label, file) in [(scores, "students-excel.csv")].into_iter().chain(export) {
             write!(
                 self.html,
                 r#" <a href="{}">{label} ({})</a>"#,

@@ -96,6 +96,8 @@ fn each_printed_command_has_the_choices_that_were_already_given() {
             printed = course.run_term(&[], 1);
         }
         assert!(!printed.contains("s3cret"), "{printed}");
+        let is_deferred = course.read("out/index.html").contains(">Scores before late penalties (");
+        assert_eq!(is_deferred, policy == TERM);
         let printed = paste(&course, &printed, "replace all of these zeros", 1);
         paste(&course, &printed, "replace it with 0", 0);
         assert_eq!(course.scores_in(export), "Al,11,,31.5 Bo,12,,0");
