@@ -31,6 +31,9 @@ const PATIENCE: Duration = Duration::from_millis(250);
 
 const HOW_TO_PRINT: &str = "book/en/src/debugging/tools.md#your-own-fields";
 
+const NO_CHANGE: &str =
+    "prints nothing that changes in this run, except perhaps the term and the log";
+
 /// A replay that has yet to be made.
 pub(crate) struct Sampling {
     pub(super) case: TestCase,
@@ -59,7 +62,7 @@ impl Sampling {
         let sampled = self.replay().map(|sampler| sampler.finish());
         let (fields, cause) = match &sampled {
             Some(Ok(fields)) if fields::has_state(fields) => (&fields[..], None),
-            Some(Ok(fields)) => (&fields[..], Some("prints nothing that changes in this run")),
+            Some(Ok(fields)) => (&fields[..], Some(NO_CHANGE)),
             Some(Err(Broken::Panic)) => (&[][..], Some("panics")),
             Some(Err(Broken::SideEffect)) => (&[][..], Some("waits, or affects the run")),
             Some(Err(Broken::TooLong)) => (&[][..], Some("prints more than 16 MiB")),
