@@ -14,8 +14,8 @@ readme_all_have_run() {
     local commands
     # The student suite types the learner's commands.
     grep -oE '"make [^"]*"' staff/selftest/e2e/student.rs | tr -d '"' >> "$readme_ran"
-    # The stages test and e2e each run one half of this.
-    echo 'make e2e' >> "$readme_ran"
+    # The stages test and e2e each run one half of the first. The release run has the second.
+    printf '%s\n' 'make e2e' 'make example' >> "$readme_ran"
     # shellcheck disable=SC2016 # the backticks are those of Markdown
     commands=$(grep -oE '(^|`)(cargo|make) [^`#]*[^`# ]' README.md | tr -d '`' | sort -u)
     if grep -vxFf "$readme_ran" <<< "$commands"; then

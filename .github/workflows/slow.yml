@@ -50,6 +50,7 @@ jobs:
           - growth
           - handout
           - newcomer
+          - examples
           - install
           - newest-rust
           - macos
