@@ -201,15 +201,21 @@ fn only_a_raft_with_neither_a_view_nor_fields_is_sent_to_the_book() {
 }
 
 #[test]
+#[ignore = "it fails on purpose"]
+fn graded_and_blamed() {
+    const RUNS: labworld::Premise = labworld::Premise::new("the scenario runs", "nothing");
+    LAB.worth(1, &[RUNS]).ignored().run(blame_the_leader);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
 fn the_short_report_sends_such_a_raft_to_the_book_too() {
-    let scratch = tempfile::tempdir().unwrap();
-    let records = scratch.path().join("records.jsonl");
-    let variables = [(ASKS, "yes"), (DEBUG, "missing"), ("LAB_RECORDS", records.to_str().unwrap())];
-    fails(LAB, &variables, |cluster| blame_the_leader(cluster));
-    let record: labrun::RunRecord =
-        serde_json::from_str(&fs::read_to_string(records).unwrap()).unwrap();
-    let short = record.short(21, "report.txt", None);
-    assert!(short.contains("raft/book/en/event-loops.md"), "{short}");
+    let program = env::current_exe().unwrap().display().to_string();
+    let test = format!("stty cols 80 rows 24; '{program}' fields::graded_and_blamed --ignored");
+    let mut terminal = crate::child::command("script");
+    terminal.args(["-eqc", &test, "/dev/null"]).envs([(ASKS, "yes"), (DEBUG, "missing")]);
+    let report = printed(crate::child::run(terminal.env("NO_COLOR", "1")));
+    assert!(report.contains("  more  ") && report.contains("event-loops.md"), "{report}");
 }
 
 fn without_state<S: FnOnce()>(run: S) -> std::process::Output {
