@@ -26,7 +26,7 @@ const REPLACED: &str = "its time in --times is that of the upload it replaced; i
 const URGENT: [(Note, &str); 22] = [
     (
         Note::Unreadable,
-        "Repack the submission and rerun the grader. To give a 0, write `nobody` for it in matches.csv.",
+        "Repack the submission and rerun the grader. Deleting it changes nothing; grade/CLASS.md says how to leave it out.",
     ),
     (Note::GraderFailed, "Rerun the grader. If it fails again, enter a score on your platform."),
     (Note::Unfinished, "Rerun the grader to finish the remaining tests, or give it more time."),

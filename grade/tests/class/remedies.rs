@@ -103,14 +103,33 @@ fn each_printed_command_has_the_choices_that_were_already_given() {
         assert_eq!(course.scores_in(export), "Al,11,,31.5 Bo,12,,0");
         paste(&course, &printed, "keep the platform's 20", 0);
         assert_eq!(course.scores_in(export), "Al,11,,31.5");
+    }
+}
 
-        course.export_from_canvas(35, ["33", "21"]);
-        let mut printed = course.run(RUN, i32::from(policy == late));
-        if policy == TERM {
-            printed = course.run_term(&[], 1);
-        }
-        paste(&course, &printed, "replace all of these grades", 0);
-        assert_eq!(course.scores_in(export), "Al,11,,31.5 Bo,12,,0");
+#[test]
+#[ignore = "make e2e"]
+fn one_command_lowers_the_graders_own_grades_and_no_others() {
+    const ALL: &str = "replace all that the grader exported itself";
+    let late = "seeds = 1\n[late]\ndue = '2026-11-25 23:59 UTC'\npercent_per_day = 10";
+    for (name, policy, export) in
+        [("lowered-term", TERM, "term/lab-canvas.csv"), ("lowered-run", late, "out/canvas.csv")]
+    {
+        let course = course(name, policy);
+        let grade = |code| {
+            let printed = course.run(RUN, if policy == TERM { 0 } else { code });
+            if policy == TERM { course.run_term(&[], code) } else { printed }
+        };
+        course.hand_in("bo_12_902_lab", PASS);
+        grade(0);
+        course.hand_in("al_LATE_11_901_lab", FAIL);
+        course.hand_in("bo_12_902_lab", FAIL);
+        course.write("times.csv", "submission,time\nal_11,2026-11-26T13:00Z");
+
+        course.export_from_canvas(35, ["31.5", "24"]);
+        assert!(!grade(1).contains(ALL), "staff entered Bo's grade");
+        course.export_from_canvas(35, ["31.5", "35"]);
+        paste(&course, &grade(1), ALL, 0);
+        assert_eq!(course.scores_in(export), "Al,11,,0 Bo,12,,0");
     }
 }
 

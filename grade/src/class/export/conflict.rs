@@ -12,6 +12,8 @@ pub(crate) struct Conflict {
     pub(crate) grade: String,
     /// No table shows the cell, so `grade` is the score that was last exported.
     pub(crate) is_presumed: bool,
+    /// The grader exported `grade` itself.
+    pub(crate) is_own: bool,
     /// The grader's score, as the export would write it.
     pub(crate) score: String,
     /// Whether the platform's grade stands, or `None` until staff have chosen.
@@ -74,11 +76,13 @@ impl Choices {
         Remedy::new("replace all of these zeros", "--replace-zeros")
     }
 
-    /// Returns what replaces these students' grades at once, as after a change to the policy, if there are several.
+    /// Returns what replaces the grader's own grades of these students at once, if there are several. They may all fall
+    /// after a change to the policy.
     pub(crate) fn for_grades(names: &[impl AsRef<str>]) -> Option<Remedy> {
         let option = |name| format!("--replace-grade {}", quoted(name));
         let options: Vec<_> = names.iter().map(AsRef::as_ref).map(option).collect();
-        (names.len() > 1).then(|| Remedy::new("replace all of these grades", &options.join(" ")))
+        (names.len() > 1)
+            .then(|| Remedy::new("replace all that the grader exported itself", &options.join(" ")))
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &String> {

@@ -74,7 +74,8 @@ impl Sheet {
         let kept = Kept { grade, score };
         let is_kept = memory.kept.as_ref() == Some(&kept);
         let Kept { grade, score } = kept;
-        let is_raise = memory.owns(&grade) && grade != "0" && is_above(&score, &grade);
+        let is_own = memory.owns(&grade);
+        let is_raise = is_own && grade != "0" && is_above(&score, &grade);
         let keeps = match self.choices.keeps(student, &grade, is_kept) {
             Some(true) => Some(true),
             _ if grade == score || is_raise => return Some(unopposed),
@@ -85,7 +86,7 @@ impl Sheet {
         let points = keeps.and_then(|keeps| if keeps { kept_points() } else { Some(points) });
         let is_presumed = memory.kept.is_none() && self.shown.get(student) != Some(&grade);
         let keeps = points.and(keeps);
-        Some(Verdict::Conflict(Conflict { grade, is_presumed, score, keeps, points }))
+        Some(Verdict::Conflict(Conflict { grade, is_presumed, is_own, score, keeps, points }))
     }
 
     /// Returns the student's grade on the platform, or `None` for a blank cell. If no table shows the cell, it is taken

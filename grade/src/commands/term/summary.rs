@@ -78,7 +78,7 @@ impl Term {
     /// Returns the students who have each note, and what settles it for each.
     fn cases(&self, command: &str) -> BTreeMap<Note, Cases> {
         let mut all: BTreeMap<Note, Cases> = BTreeMap::new();
-        let mut disputed = Vec::new();
+        let mut fallen = Vec::new();
         for (n, Assignment { name, .. }) in self.course.assignments.iter().enumerate() {
             for account in &self.accounts {
                 let Entry { notes, remedies, score, verdict, .. } = &account.entries[n];
@@ -90,7 +90,7 @@ impl Term {
                         cases.remedies.push(format!("{who}: {}", conflict.values()));
                         let argument = format!("{name}={member}");
                         let options = conflict.remedies(&argument);
-                        disputed.push(argument);
+                        fallen.extend(conflict.is_own.then_some(argument));
                         cases
                             .remedies
                             .extend(options.iter().map(|it| format!("  {}", it.after(command))));
@@ -109,7 +109,7 @@ impl Term {
         if let Some(zeros) = all.get_mut(&OfRun::OtherZero.into()) {
             zeros.remedies.push(Choices::for_zeros().after(command));
         }
-        if let Some(remedy) = Choices::for_grades(&disputed) {
+        if let Some(remedy) = Choices::for_grades(&fallen) {
             all.entry(OfRun::OtherGrade.into()).or_default().remedies.push(remedy.after(command));
         }
         all
