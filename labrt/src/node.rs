@@ -74,7 +74,7 @@ impl LiveTask {
     pub(crate) const JOIN: &str = "a task to end";
     pub(crate) const SCOPE: &str = "its scoped tasks";
 
-    /// Returns `true` if the task waits as one does that merely has no work.
+    /// Returns `true` if the task is waiting for work, or for other tasks to end.
     #[doc(hidden)]
     pub fn is_idle(&self) -> bool {
         matches!(
