@@ -35,7 +35,7 @@ const LONGEST_VALUE: usize = 40;
 /// Times that are closer than this count as the same, since a report shows milliseconds.
 const EXACT: Micros = 1_000;
 
-/// The fields of `RaftView` that a report may show. The timeline shows them anyway, so they only get the room that is left.
+/// The fields of `RaftView` that a report may show. The timeline shows them too, so they only get the room that is left.
 const IN_VIEW: [&str; 4] = ["role", "voted_for", "commit_index", "last_applied"];
 
 /// The history of one field of a server.
@@ -132,19 +132,22 @@ pub fn summary(fields: &[Field], blamed: &Stop, keys: &[String]) -> Option<Summa
     Some(Summary { whole: text(&heading, &shown, held.len()), short })
 }
 
-/// Lists the fields that no event can show: the service's, and the numbers that the server keeps about the peer or
-/// client that the failure concerns.
+/// Lists the fields of a short report. First come those that no event can show: the service's, and the numbers that the
+/// server keeps about the peer or client that the failure concerns. Then comes the server's own state.
 fn key_values(held: &[Held<'_>], at: Micros) -> Option<String> {
     let mut shown = by_importance(held, at);
     shown.retain(|held| {
         let is_number = held.value.trim_start_matches(char::is_alphabetic).parse::<u64>().is_ok();
         let is_item = held.has_key && held.name.contains('[');
-        !held.is_constant && (held.name.starts_with(SERVICE) || is_item && is_number)
+        let is_key = held.name.starts_with(SERVICE) || is_item && is_number;
+        !held.is_constant && (is_key || IN_VIEW.contains(&held.name))
     });
     // The paper's `nextIndex` and `matchIndex` come before a design's own counters.
     let is_index = |name: &str| ["index", "next", "match"].iter().any(|word| name.contains(word));
-    shown
-        .sort_by_key(|held| (!held.name.starts_with(SERVICE), !held.has_key, !is_index(held.name)));
+    shown.sort_by_key(|held| {
+        let own_state = IN_VIEW.iter().position(|name| *name == held.name);
+        (own_state, !held.name.starts_with(SERVICE), !held.has_key, !is_index(held.name))
+    });
     let value = |held: &&Held<'_>| format!("{}={}", held.name, clip(held.value, LONGEST_VALUE));
     let values: Vec<_> = shown.iter().take(KEY_FIELDS).map(value).collect();
     (!values.is_empty()).then(|| values.join(" "))
@@ -327,12 +330,16 @@ mod tests {
             changing("votes", "3"),
             changing("service.pending", "true"),
         ];
-        let short = |fields, keys: &[String]| {
+        let short = |fields: &[Field], keys: &[String]| {
             summary(fields, &Stop { node: "S0".to_owned(), at: 1_000_000 }, keys).unwrap().short
         };
         let expected = "of S0 at 1.000 s: service.pending=true peers[2].match_index=i7";
         assert_eq!(short(&fields, &["2".to_owned()]).unwrap(), expected);
         assert_eq!(short(&fields[..4], &[]), None);
+
+        let own = [changing("commit_index", "i7"), changing("role", "Leader")];
+        let expected = format!("{expected} role=Leader commit_index=i7");
+        assert_eq!(short(&[&own[..], &fields].concat(), &["2".to_owned()]).unwrap(), expected);
     }
 
     #[test]

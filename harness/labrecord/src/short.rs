@@ -6,7 +6,7 @@
 //! 2. Further lines of each text in turn, up to its usual length.
 //! 3. The two most important events, and the fields unless an `earlier` line names the cause.
 //! 4. The rest of the texts.
-//! 5. More events, and the fields.
+//! 5. The fields, and the other events.
 
 use crate::explained::preface;
 use crate::finding::{Source, choose};
@@ -20,12 +20,6 @@ use crate::{advice, shell};
 
 /// The events that come before the end of an unusually long text.
 const FIRST_EVENTS: usize = 2;
-
-/// The most events that a short report shows, however much room it has.
-const MOST_EVENTS: usize = 6;
-
-/// The most events beside an `earlier` line, which already names the likely cause.
-const MOST_BESIDE_A_CAUSE: usize = 4;
 
 /// A step this shortly before the `earlier` one may have led to it.
 const JUST_BEFORE: Micros = 2_000;
@@ -175,9 +169,8 @@ impl RunRecord {
         }
         short.add_events(&events, FIRST_EVENTS);
         short.lengthen(|_| usize::MAX);
-        let most = if self.earlier.is_some() { MOST_BESIDE_A_CAUSE } else { MOST_EVENTS };
-        short.add_events(&events, most);
         short.add_fields();
+        short.add_events(&events, usize::MAX);
         short.render()
     }
 

@@ -44,6 +44,13 @@ fn the_most_important_events_are_shown_in_the_order_of_the_run() {
 }
 
 #[test]
+fn spare_rows_go_to_further_events() {
+    let times = Vec::from_iter(1..30);
+    let report = short(&with_events(failed("a fact", "a hint"), &times), 21);
+    assert_eq!((rows(&report), report.matches("step").count()), (21, 15), "{report}");
+}
+
+#[test]
 fn every_report_fits_and_keeps_its_labels() {
     let long = "a few words\n".repeat(50);
     for text in [&long, &long.replace('\n', " "), &"x".repeat(50_000), &"長い ".repeat(500)] {
