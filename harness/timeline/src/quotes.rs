@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use labpage::happened::{Group, Progress, Protocol, Step, Subject, Weight};
+use labpage::happened::{Group, Interest, Progress, Protocol, Step, Subject, Weight};
 use labrecord::Verdict;
 use labrecord::model::{Elected, Event, EventKind, FailureReport, Resource, Role, seconds};
 
@@ -317,6 +317,14 @@ impl Tagger<'_, '_> {
             // Do not use `add_caused`, which would also quote the messages that caused this change. No single vote wins
             // an election, and the report already quotes every vote.
             self.add(event, if is_own_term { Weight::Decisive } else { Weight::Holder }, &what);
+            // A leader must have every committed entry (Raft 5.4).
+            let is_behind = self.index.is_some_and(|index| new.last().0 < index);
+            if is_behind
+                && self.seen.contains_key(&Kind::Commits)
+                && let Some(election) = self.steps.last_mut()
+            {
+                election.interest = Interest::Clue;
+            }
         }
 
         if old.role == Role::Leader && new.role != Role::Leader && self.term == Some(old.term) {
@@ -568,6 +576,23 @@ mod tests {
             3.000 s  S0 no longer holds T1:i2, but a log that ends at T3:i2\n\
             4.000 s  S0 applies T3:i2 x";
         assert_eq!(lines(&run).unwrap(), expected);
+    }
+
+    #[test]
+    fn the_election_of_a_leader_that_lacks_a_committed_entry_is_a_clue() {
+        let state = EventKind::State;
+        let first = |commit, log: &[u64]| {
+            let run = failed(vec![
+                holds(&[1, 1]),
+                state(Change { commit: Some(commit), ..Change::default() }),
+                holds(log),
+                state(Change { role: Some(Role::Leader), ..Change::default() }),
+            ]);
+            happened::key_events(&happened::of(&run, &Raft), None).remove(0).text
+        };
+        assert!(first(2, &[1]).contains("is seen to lead"));
+        assert!(!first(1, &[1]).contains("is seen to lead"));
+        assert!(!first(2, &[1, 1]).contains("is seen to lead"));
     }
 
     #[test]
