@@ -1,7 +1,7 @@
 //! A serde serializer that refuses what [`Source`](crate::source::Source) could not read back.
 
 use std::collections::BTreeSet;
-use std::fmt;
+use std::{fmt, mem};
 
 use serde::ser::{self, Serialize, Serializer};
 
@@ -17,13 +17,17 @@ pub(crate) fn write<T: Serialize + ?Sized>(
     output: &mut Vec<u8>,
     variants: Option<&mut Variants>,
 ) -> std::result::Result<(), String> {
-    let mut sink = Sink { output, variants, depth_left: MAX_DEPTH, empty_elements: 0 };
-    value.serialize(&mut sink).map_err(|refusal| refusal.to_string())
+    let mut sink =
+        Sink { output: mem::take(output), variants, depth_left: MAX_DEPTH, empty_elements: 0 };
+    let written = value.serialize(&mut sink);
+    *output = sink.output;
+    written.map_err(|refusal| refusal.to_string())
 }
 
 /// The output, and the state of the reader's limits.
 struct Sink<'a> {
-    output: &'a mut Vec<u8>,
+    /// Not a reference, through which the vector's length and address would be loaded again for each byte.
+    output: Vec<u8>,
     variants: Option<&'a mut Variants>,
     depth_left: usize,
     empty_elements: usize,
@@ -64,7 +68,7 @@ impl<'a> Sink<'a> {
         if let Some(variants) = &mut self.variants {
             variants.insert((of, name));
         }
-        index.write(self.output);
+        index.write(&mut self.output);
         self.nested(name)
     }
 
@@ -74,7 +78,7 @@ impl<'a> Sink<'a> {
             let rule = "the length of a sequence or map must be known before it is written";
             return Err(refuse(format_args!("{rule}{hint}")));
         };
-        counted.write(self.output);
+        counted.write(&mut self.output);
         Ok(Parts { counted, ..self.nested("")? })
     }
 }
@@ -178,7 +182,7 @@ macro_rules! primitives {
     ($($serialize:ident $type:ident)*) => {$(
         #[inline]
         fn $serialize(self, value: $type) -> Result {
-            value.write(self.output);
+            value.write(&mut self.output);
             Ok(())
         }
     )*};
@@ -208,7 +212,7 @@ impl<'s, 'a> Serializer for &'s mut Sink<'a> {
     }
 
     fn serialize_bytes(self, bytes: &[u8]) -> Result {
-        bytes.len().write(self.output);
+        bytes.len().write(&mut self.output);
         self.output.extend_from_slice(bytes);
         Ok(())
     }

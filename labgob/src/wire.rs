@@ -71,6 +71,7 @@ macro_rules! counts {
                 Ok((*small).into())
             }
 
+            #[inline]
             fn write(self, output: &mut Vec<u8>) {
                 match u8::try_from(self) {
                     Ok(small @ ..=ONE_BYTE) => output.push(small),
