@@ -13,9 +13,8 @@ pub(crate) enum Due {
     Event(EventFn),
 }
 
-/// How many of the earliest timers to scan linearly when inserting a new timer, before falling back to a binary search.
-/// Most new timers belong among them, and scanning so few is faster than a binary search.
-const NEAR: usize = 32;
+/// A new timer that belongs among this many earliest ones is placed by a scan, which is faster than a binary search.
+const NEAR: usize = 8;
 
 /// The delay from which an event counts as distant, in nanoseconds.
 const DISTANT: u64 = 1_000_000_000;
@@ -47,9 +46,10 @@ impl Timers {
         }
         let is_later = |&(other, _): &(u64, Due)| other > at;
         let (far, near) = self.list.split_at(self.list.len().saturating_sub(NEAR));
-        let place = match near.iter().rposition(is_later) {
-            Some(later) => far.len() + later + 1,
-            None => far.partition_point(is_later),
+        let place = if far.last().is_none_or(is_later) {
+            far.len() + near.iter().rposition(is_later).map_or(0, |later| later + 1)
+        } else {
+            far.partition_point(is_later)
         };
         self.list.insert(place, (at, due));
     }
