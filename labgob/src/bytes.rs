@@ -108,6 +108,7 @@ impl fmt::Debug for Bytes {
 }
 
 impl Serialize for Bytes {
+    #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(&self.0)
     }

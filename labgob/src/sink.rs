@@ -211,6 +211,7 @@ impl<'s, 'a> Serializer for &'s mut Sink<'a> {
         self.serialize_bytes(text.as_bytes())
     }
 
+    #[inline]
     fn serialize_bytes(self, bytes: &[u8]) -> Result {
         bytes.len().write(&mut self.output);
         self.output.extend_from_slice(bytes);

@@ -20,6 +20,9 @@ const CONFIG: Configuration = bincode::config::standard();
 /// The largest unsigned number that is encoded as a single byte, which is the number itself.
 const ONE_BYTE: u8 = 250;
 
+/// Precedes a larger number that fits in two bytes.
+const TWO_BYTES: u8 = 251;
+
 struct Output<'a>(&'a mut Vec<u8>);
 
 impl Writer for Output<'_> {
@@ -61,7 +64,7 @@ macro_rules! primitives {
 
 primitives! { bool i8 i16 i32 i64 i128 u16 u32 u128 f32 f64 char }
 
-/// Like `primitives!`, with a shortcut for the numbers that take one byte. Most terms, indexes and lengths do.
+/// Like `primitives!`, with shortcuts for small numbers. Nearly all terms, indexes and lengths are small.
 macro_rules! counts {
     ($($type:ident)*) => {$(
         impl Primitive for $type {
@@ -71,11 +74,11 @@ macro_rules! counts {
                 Ok((*small).into())
             }
 
-            #[inline]
             fn write(self, output: &mut Vec<u8>) {
-                match u8::try_from(self) {
-                    Ok(small @ ..=ONE_BYTE) => output.push(small),
-                    _ => encode(self, output),
+                match u16::try_from(self).map(u16::to_le_bytes) {
+                    Ok([small @ ..=ONE_BYTE, 0]) => output.push(small),
+                    Ok([low, high]) => output.extend_from_slice(&[TWO_BYTES, low, high]),
+                    Err(_) => encode(self, output),
                 }
             }
         }
