@@ -38,6 +38,9 @@ const EXACT: Micros = 1_000;
 /// The fields of `RaftView` that a report may show. The timeline shows them too, so they only get the room that is left.
 const IN_VIEW: [&str; 4] = ["role", "voted_for", "commit_index", "last_applied"];
 
+/// Those of them that a short report may show. Together they fit one row.
+const STANDING: [&str; 2] = ["role", "commit_index"];
+
 /// The history of one field of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Field {
@@ -140,12 +143,12 @@ fn key_values(held: &[Held<'_>], at: Micros) -> Option<String> {
         let is_number = held.value.trim_start_matches(char::is_alphabetic).parse::<u64>().is_ok();
         let is_item = held.has_key && held.name.contains('[');
         let is_key = held.name.starts_with(SERVICE) || is_item && is_number;
-        !held.is_constant && (is_key || IN_VIEW.contains(&held.name))
+        !held.is_constant && (is_key || STANDING.contains(&held.name))
     });
     // The paper's `nextIndex` and `matchIndex` come before a design's own counters.
     let is_index = |name: &str| ["index", "next", "match"].iter().any(|word| name.contains(word));
     shown.sort_by_key(|held| {
-        let own_state = IN_VIEW.iter().position(|name| *name == held.name);
+        let own_state = STANDING.iter().position(|name| *name == held.name);
         (own_state, !held.name.starts_with(SERVICE), !held.has_key, !is_index(held.name))
     });
     let value = |held: &&Held<'_>| format!("{}={}", held.name, clip(held.value, LONGEST_VALUE));

@@ -107,6 +107,8 @@ pub struct KeyEvent {
     pub at: Micros,
     /// What happened, on one line.
     pub text: String,
+    /// Whether it only fills in the story between the steps that matter.
+    pub is_routine: bool,
 }
 
 /// A reason outside the simulation why a run could not go on.

@@ -4,9 +4,9 @@
 //!
 //! 1. The first line of each text, and the commands.
 //! 2. Further lines of each text in turn, up to its usual length.
-//! 3. The two most important events, and the fields unless an `earlier` line names the cause.
-//! 4. The rest of the texts.
-//! 5. The fields, and the other events.
+//! 3. The most important event, and the others that are not routine.
+//! 4. The fields, and the rest of the texts.
+//! 5. The routine events.
 
 use crate::explained::preface;
 use crate::finding::{Source, choose};
@@ -17,9 +17,6 @@ use crate::run_record::{KeyEvent, RunRecord};
 use crate::time::{Micros, seconds};
 use crate::words::clip;
 use crate::{advice, shell};
-
-/// The events that come before the end of an unusually long text.
-const FIRST_EVENTS: usize = 2;
 
 /// A step this shortly before the `earlier` one may have led to it.
 const JUST_BEFORE: Micros = 2_000;
@@ -107,10 +104,10 @@ impl<'a> Short<'a> {
         }
     }
 
-    /// Adds those of the first `count` candidates that fit whole.
-    fn add_events(&mut self, candidates: &[&'a KeyEvent], count: usize) {
-        for event in candidates.iter().take(count) {
-            if !self.events.contains(event) {
+    /// Adds those of the candidates that fit whole.
+    fn add_events(&mut self, candidates: impl IntoIterator<Item = &'a KeyEvent>) {
+        for event in candidates {
+            if !self.events.contains(&event) {
                 self.events.push(event);
                 if !self.fits() {
                     self.events.pop();
@@ -130,11 +127,9 @@ impl<'a> Short<'a> {
         let mut text: String = self.texts.iter().map(Text::render).collect();
         let mut events = self.events.clone();
         events.sort_by_key(|event| event.order);
-        let digits = events.last().map_or(0, |last| seconds(last.at).len());
-        for (position, event) in events.iter().enumerate() {
-            let label = if position == 0 { "key events" } else { "" };
-            let line = format!("  {label:<10} {:>digits$}  {}", seconds(event.at), event.text);
-            text += &(wrap(&line, LABELS + digits + 2) + "\n");
+        for event in events {
+            // With its time as the label, an event takes fewer rows.
+            text += &(labelled_line(&seconds(event.at), &event.text) + "\n");
         }
         text + &self.fields.render() + &self.ending
     }
@@ -163,14 +158,11 @@ impl RunRecord {
         let events = self.candidates();
 
         short.lengthen(|text| text.usual);
-        short.add_events(&events, 1);
-        if self.earlier.is_none() {
-            short.add_fields();
-        }
-        short.add_events(&events, FIRST_EVENTS);
-        short.lengthen(|_| usize::MAX);
+        short.add_events(events.first().copied());
+        short.add_events(events.iter().copied().filter(|event| !event.is_routine));
         short.add_fields();
-        short.add_events(&events, usize::MAX);
+        short.lengthen(|_| usize::MAX);
+        short.add_events(events);
         short.render()
     }
 
@@ -213,9 +205,10 @@ impl RunRecord {
         };
         let warnings = self.warnings.iter().filter(may_explain).filter_map(|it| self.worded(it));
         texts.extend(warnings.map(|warning| Text::optional("warning", &warning, 4)));
-        texts.extend(self.spec.iter().map(|refusal| Text::optional("spec", refusal, 2)));
+        texts.extend(self.spec.iter().map(|refusal| Text::optional("spec", refusal, 0)));
         texts.extend(self.lost.iter().map(|lost| Text::optional("lost", lost, 4)));
-        texts.extend(advice::of(self).map(|advice| Text::labelled("advice", &advice, 7)));
+        // Advice is not from this run, so it gives way to what is.
+        texts.extend(advice::of(self).map(|advice| Text::labelled("advice", &advice, 2)));
         texts
     }
 }

@@ -164,7 +164,8 @@ impl Tagger<'_, '_> {
     fn add(&mut self, event: &Event, weight: Weight, what: &str) {
         let text = format!("{} {what}", self.name(event));
         let step = event.server.map(|server| self.group.step(server, event.at, weight, text));
-        let is_rare = matches!(event.what, EventKind::Installed { .. });
+        let is_rare =
+            matches!(event.what, EventKind::Installed { .. } | EventKind::Snapshot { .. });
         let event = self.group.run.events.element_offset(event);
         let step = step.map(|step| Step { event, ..step });
         self.steps.extend(if is_rare { step.map(Step::clue) } else { step });
@@ -511,7 +512,7 @@ impl Tagger<'_, '_> {
             if self.is_first(kind) {
                 let step = self.group.message(call, arrived, weight);
                 let remark = format!("it arrives after {} was elected", self.group.peer(call.to));
-                self.steps.push(if meets_leader { step.with(&remark) } else { step });
+                self.steps.push(if meets_leader { step.with(&remark).clue() } else { step });
             }
         }
     }

@@ -112,11 +112,11 @@ impl<'a> Exchange<'a> {
             return self.quote(weight);
         };
 
-        // A message that was a little late, and changed nothing, is routine.
+        // A message that was only a little late is routine.
         let is_stale = copies.contains(&at) || self.sent() + SLOW < at;
         let step = self.step(receiver, at, weight, text).clue_if(is_stale);
         match self.group.effect(receiver, self.call, at) {
-            Some(effect) => step.with(&format!("then {effect}")).clue(),
+            Some(effect) => step.with(&format!("then {effect}")),
             None => step,
         }
     }

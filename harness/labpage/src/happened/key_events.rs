@@ -6,13 +6,11 @@ use labrecord::KeyEvent;
 
 use super::{Interest, Progress, Step, Weight};
 
-/// The most clues that come before the steps of the failed operation.
-const FIRST_CLUES: usize = 2;
-
 /// Why a step is shown, from the best reason to the weakest.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    LatestClue,
+    /// A clue among the steps of the failed operation.
+    OwnClue,
     Progress,
     Clue,
     Other(Weight),
@@ -25,19 +23,20 @@ pub fn key_events(happened: &[Step], progress: Option<&Progress>) -> Vec<KeyEven
     steps.extend(followed.map(|step| (step, true)));
     steps.sort_by_key(|(step, _)| step.at);
 
-    let mut clues = 0;
     let mut ranked = Vec::new();
     for (order, (step, is_followed)) in steps.into_iter().enumerate().rev() {
         let rank = match (step.interest, step.weight) {
-            (Interest::Filler, _) | (_, Weight::Context) => continue,
+            (Interest::Filler, _) | (Interest::Plain, Weight::Context) => continue,
+            (Interest::Clue, _) if is_followed => Rank::OwnClue,
             (_, Weight::Decisive) if is_followed => Rank::Progress,
-            (Interest::Clue, _) => {
-                clues += 1;
-                if clues <= FIRST_CLUES { Rank::LatestClue } else { Rank::Clue }
-            }
+            (Interest::Clue, _) => Rank::Clue,
+            // What the test did says less about a bug than what happened to the subject.
+            (Interest::Plain, Weight::Fault) => Rank::Other(Weight::Holder),
             (Interest::Plain, weight) => Rank::Other(weight),
         };
-        ranked.push((rank, KeyEvent { order, at: step.at, text: step.text.replace('\n', " ") }));
+        let (text, is_routine) =
+            (step.text.replace('\n', " "), rank > Rank::Other(Weight::Decisive));
+        ranked.push((rank, KeyEvent { order, at: step.at, text, is_routine }));
     }
     ranked.sort_by(|(a, first), (b, second)| {
         (a, Reverse(first.order)).cmp(&(b, Reverse(second.order)))
@@ -50,10 +49,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_latest_clues_and_the_failed_operation_come_first() {
+    fn the_failed_operation_and_the_clues_come_first() {
         let step = |at, weight, text: &str| Step::new(at, weight, text.to_owned());
         let happened = [
-            step(1, Weight::History, "old copy").clue(),
+            step(1, Weight::Context, "old copy").clue(),
             step(2, Weight::Fault, "crash"),
             step(3, Weight::Holder, "snapshot").clue(),
             step(4, Weight::History, "copy").clue(),
@@ -61,9 +60,17 @@ mod tests {
             step(7, Weight::Context, "log line"),
             step(8, Weight::Decisive, "call in flight").filler(),
         ];
-        let steps = vec![step(5, Weight::Decisive, "answer"), step(9, Weight::History, "routine")];
+        let steps = vec![
+            step(0, Weight::Decisive, "own copy").clue(),
+            step(5, Weight::Decisive, "answer"),
+            step(9, Weight::History, "routine"),
+        ];
         let events = key_events(&happened, Some(&Progress { steps, finding: None }));
         let texts: Vec<&str> = events.iter().map(|event| &*event.text).collect();
-        assert_eq!(texts, ["copy", "snapshot", "answer", "old copy", "commit", "crash", "routine"]);
+        assert_eq!(
+            texts,
+            ["own copy", "answer", "copy", "snapshot", "old copy", "commit", "routine", "crash"]
+        );
+        assert_eq!(events.iter().position(|event| event.is_routine), Some(6));
     }
 }

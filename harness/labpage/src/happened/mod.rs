@@ -144,7 +144,7 @@ pub enum Weight {
 /// How much a step tells without the steps around it, as in a short report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Interest {
-    /// A kind of step that is rare in a healthy run, such as a duplicate, a refusal or a restart. The last call to a
+    /// A kind of step that is rare in a healthy run, such as a duplicate, a refusal or a snapshot. The last call to a
     /// server that lags counts too.
     Clue,
     /// Any other step, whose weight decides.

@@ -13,12 +13,13 @@ fn failed(observed: &str, hint: &str) -> RunRecord {
     RunRecord::new(record)
 }
 
-/// Gives the record an event at each of these seconds, most important first.
+/// Gives the record an event at each of these seconds, most important first. Those at 3 and 4 s are routine.
 fn with_events(mut record: RunRecord, times: &[usize]) -> RunRecord {
     let event = |&order: &usize| KeyEvent {
         order,
         at: order as u64 * 1_000_000,
         text: format!("step {order}"),
+        is_routine: matches!(order, 3 | 4),
     };
     record.details.key_events = times.iter().map(event).collect();
     record
@@ -30,14 +31,14 @@ fn short(record: &RunRecord, room: usize) -> String {
 
 #[test]
 fn the_most_important_events_are_shown_in_the_order_of_the_run() {
-    let mut record = with_events(failed("a fact", "a hint"), &[10, 2, 5]);
+    let mut record = with_events(failed("a fact", "a hint"), &[10, 2, 3]);
     record.details.key_fields = Some("of S0: next=4".to_owned());
     let expected = "a title
   expected   a rule
   observed   a fact
   hint       a hint
-  key events  2.000 s  step 2
-             10.000 s  step 10
+  2.000 s    step 2
+  10.000 s   step 10
   fields     of S0: next=4
 ";
     assert_eq!(short(&record, 9), [expected, ENDING].concat());
@@ -75,7 +76,7 @@ fn a_cut_is_marked_and_splits_no_word() {
 }
 
 #[test]
-fn a_long_text_leaves_room_for_the_first_events() {
+fn a_long_text_displaces_only_routine_events() {
     let report = short(&with_events(failed(&"a fact\n".repeat(50), "a hint"), &[1, 2, 3]), 21);
     assert!(report.contains("step 2") && !report.contains("step 3"), "{report}");
     assert_eq!(rows(&report), 21);
@@ -94,11 +95,21 @@ fn a_call_stack_does_not_hide_the_cause() {
 }
 
 #[test]
+fn general_advice_gives_way_to_events() {
+    let mut record = failed("a fact", "");
+    record.report.as_mut().unwrap().title = "two leaders in one term".to_owned();
+    record.part = "3C".to_owned();
+    assert!(short(&record, 12).contains("symptoms.md"));
+    let report = short(&with_events(record, &[5, 6, 7, 8, 9]), 12);
+    assert!(report.contains("  advice ") && report.matches("  step ").count() == 5, "{report}");
+}
+
+#[test]
 fn the_events_that_led_to_the_cause_come_first() {
     let mut record = with_events(failed("a fact", ""), &[9, 8, 1, 3]);
     let cause = Finding::shown(Source::Violation, "votes", "S1 votes twice".to_owned());
     record.conclude([cause.on("S1".to_owned(), 3_000_050)]);
-    assert!(short(&record, 8).contains("  key events 3.000 s  step 3\n  more"));
+    assert!(short(&record, 8).contains("  3.000 s    step 3\n  more"));
 }
 
 #[test]

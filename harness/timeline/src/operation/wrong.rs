@@ -300,7 +300,7 @@ fn say_moves(trail: &mut Trail<'_>, period: &RangeInclusive<Micros>, has_moved: 
         } else {
             Weight::Decisive
         };
-        trail.steps.push(Step { weight, ..marker.clone() });
+        trail.steps.push(Step { weight, ..marker.clone() }.clue());
     }
     first < end
 }
