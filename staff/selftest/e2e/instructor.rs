@@ -1,6 +1,7 @@
 //! An instructor hands out Lab 3, and grades a correct and a buggy Raft.
 
 mod own_lab;
+mod reports;
 mod scores;
 
 use std::sync::LazyLock;
