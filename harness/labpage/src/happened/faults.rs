@@ -1,6 +1,8 @@
 //! Selects the faults that a failure report shows, and the messages that those faults affected. In a shrunk run, every
 //! remaining fault is necessary for the failure.
 
+use std::collections::BTreeMap;
+
 use labrecord::model::{Event, EventKind, Fate, Micros, seconds};
 use labrecord::words::{STALLS, clip};
 
@@ -34,16 +36,14 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
 
     // For each server involved in the failure, give high priority to the last fault that paused one of its tasks. A
     // paused task resumes with stale state, and nothing else in the report would reveal that.
-    let last_pause = |server: &usize| {
-        let pause = faults.iter().rfind(|fault| protocol.paused_task(&fault.text) == Some(*server));
-        pause.map(|pause| pause.at)
-    };
-    let pauses: Vec<Micros> =
-        subject.verdict.subject.servers.iter().filter_map(last_pause).collect();
+    let pause = |fault: &Step| Some((protocol.paused_task(&fault.text)?, fault.at));
+    let last_pauses: BTreeMap<usize, Micros> = faults.iter().filter_map(pause).collect();
+    let involved = &subject.verdict.subject.servers;
 
     let step = |together: &&[Step]| {
         let at = together[0].at;
-        let has_pause = together.iter().any(|fault| pauses.contains(&fault.at));
+        let is_here = |at: &Micros| together.iter().any(|fault| fault.at == *at);
+        let has_pause = involved.iter().filter_map(|server| last_pauses.get(server)).any(is_here);
         let weight = if moments.len() <= FEW || has_pause {
             Weight::Fault
         } else if subject.groups.iter().any(|group| hits_a_holder(group, at)) {
@@ -53,7 +53,7 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
         };
         let texts: Vec<&str> = together.iter().map(|fault| &*fault.text).collect();
         Step::new(at, weight, format!("test: {}", clip(&texts.join("; "), LONGEST)))
-            .clue_if(has_pause)
+            .clue_if(weight != Weight::Context && last_pauses.values().any(is_here))
     };
     moments.iter().map(step).collect()
 }

@@ -309,14 +309,27 @@ fn of_several_pending_operations_only_a_marked_one_is_quoted() {
     assert!(text.contains("submit 534") && !text.contains("submit 104"), "{text}");
 }
 
+/// Faults 4 and 5 pause a task of S1.
+struct Pauses;
+
+impl Protocol for Pauses {
+    fn paused_task(&self, fault: &str) -> Option<usize> {
+        ["fault 4", "fault 5"].contains(&fault).then_some(1)
+    }
+}
+
+#[test]
+fn the_last_pause_on_another_server_is_a_clue_too() {
+    let mut run = failed(&[]);
+    let fault = |second| event(second, None, EventKind::Fault(format!("fault {second}")));
+    run.events = (1..8).map(fault).collect();
+    run.verdict.as_mut().unwrap().subject.servers = vec![0];
+    let events = key_events(&of(&run, &Pauses), None);
+    assert_eq!((&*events[0].text, events[1].is_routine), ("test: fault 5", true));
+}
+
 #[test]
 fn of_many_faults_the_last_pause_on_a_blamed_server_stays() {
-    struct Pauses;
-    impl Protocol for Pauses {
-        fn paused_task(&self, fault: &str) -> Option<usize> {
-            ["fault 4", "fault 5"].contains(&fault).then_some(1)
-        }
-    }
     let mut run = failed(&[]);
     let fault = |second| event(second, None, EventKind::Fault(format!("fault {second}")));
     run.events = (1..30).map(fault).collect();
