@@ -38,7 +38,7 @@ const EXACT: Micros = 1_000;
 /// The fields of `RaftView` that a report may show. The timeline shows them too, so they only get the room that is left.
 const IN_VIEW: [&str; 4] = ["role", "voted_for", "commit_index", "last_applied"];
 
-/// Those of them that a short report may show. Together they fit one row.
+/// Those of them that a short report may show.
 const STANDING: [&str; 2] = ["role", "commit_index"];
 
 /// The history of one field of a server.

@@ -1,4 +1,5 @@
-//! Renders the short report that a terminal shows. It only omits: whatever it says, the whole report says too.
+//! Renders the short report that a terminal shows. It only omits: whatever it says, the whole report says too, except that
+//! some of its fields may be only in the timeline.
 //!
 //! The rows are handed out in this order, until none is left:
 //!
@@ -117,9 +118,12 @@ impl<'a> Short<'a> {
     }
 
     fn add_fields(&mut self) {
-        self.fields.shown = self.fields.lines.len().min(self.fields.usual);
-        while self.fields.shown > 0 && !self.fits() {
-            self.fields.shown -= 1;
+        // A first line alone is mostly the heading.
+        for count in [self.fields.usual, 2, 0] {
+            self.fields.shown = self.fields.lines.len().min(count);
+            if self.fits() {
+                return;
+            }
         }
     }
 
@@ -207,8 +211,12 @@ impl RunRecord {
         texts.extend(warnings.map(|warning| Text::optional("warning", &warning, 4)));
         texts.extend(self.spec.iter().map(|refusal| Text::optional("spec", refusal, 0)));
         texts.extend(self.lost.iter().map(|lost| Text::optional("lost", lost, 4)));
-        // Advice is not from this run, so it gives way to what is.
-        texts.extend(advice::of(self).map(|advice| Text::labelled("advice", &advice, 2)));
+        // Advice is not from this run, so it gives way to what is. Its link leads to the rest.
+        if let Some(advice) = advice::of(self)
+            && let Some((questions, link)) = advice.rsplit_once('\n')
+        {
+            texts.extend([Text::labelled("advice", questions, 1), Text::labelled("", link, 1)]);
+        }
         texts
     }
 }

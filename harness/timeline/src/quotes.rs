@@ -9,12 +9,15 @@ use std::fmt::Write as _;
 
 use labpage::happened::{Group, Interest, Progress, Protocol, Step, Subject, Weight};
 use labrecord::Verdict;
-use labrecord::model::{Elected, Event, EventKind, FailureReport, Resource, Role, seconds};
+use labrecord::model::{Elected, Event, EventKind, FailureReport, Micros, Resource, Role, seconds};
 
 use crate::fields::{Fields, Method};
 use crate::messages::{delivered_index, exchanges};
 use crate::replay::{Replay, State};
 use crate::stored::StoppedTask;
+
+/// Steps that are less than this apart count as simultaneous, since a report shows milliseconds.
+const AT_ONCE: Micros = 1_000;
 
 /// Supplies the Raft-specific steps for a failure report's `happened` block. That block lists what led to the failure.
 #[derive(Debug)]
@@ -171,6 +174,10 @@ impl Tagger<'_, '_> {
         self.steps.extend(if is_rare { step.map(Step::clue) } else { step });
     }
 
+    fn mark_last(&mut self, interest: Interest) {
+        self.steps.last_mut().expect("a step was just added").interest = interest;
+    }
+
     /// Adds a step, preceded by the messages that may have caused it.
     fn add_caused(&mut self, event: &Event, weight: Weight, what: &str, of_cause: Weight) {
         let causes = |server| self.group.causes(server, event.at, of_cause);
@@ -320,11 +327,8 @@ impl Tagger<'_, '_> {
             self.add(event, if is_own_term { Weight::Decisive } else { Weight::Holder }, &what);
             // A leader must have every committed entry (Raft 5.4).
             let is_behind = self.index.is_some_and(|index| new.last().0 < index);
-            if is_behind
-                && self.seen.contains_key(&Kind::Commits)
-                && let Some(election) = self.steps.last_mut()
-            {
-                election.interest = Interest::Clue;
+            if is_behind && self.seen.contains_key(&Kind::Commits) {
+                self.mark_last(Interest::Clue);
             }
         }
 
@@ -397,11 +401,24 @@ impl Tagger<'_, '_> {
         if !self.index.is_some_and(|index| old.commit < index && index <= new.commit) {
             return;
         }
-        let what = format!("has committed up to i{}", new.commit);
-        if self.is_first(Kind::Commits) {
-            self.add_caused(event, Weight::Decisive, &what, Weight::History);
+        let weight = if self.is_first(Kind::Commits) {
+            Weight::Decisive
         } else if self.group.holds(event) {
-            self.add_caused(event, Weight::History, &what, Weight::History);
+            Weight::History
+        } else {
+            return;
+        };
+        let what = format!("has committed up to i{}", new.commit);
+        self.add_caused(event, weight, &what, Weight::History);
+
+        // If the server applies the entry at once, that step says as much.
+        let applies = |other: &Event| {
+            other.server == event.server
+                && other.at.abs_diff(event.at) < AT_ONCE
+                && matches!(other.what, EventKind::Applied { index, .. } if Some(index) == self.index)
+        };
+        if self.subject.events(self.group.run).any(applies) {
+            self.mark_last(Interest::Filler);
         }
     }
 
@@ -442,6 +459,7 @@ impl Tagger<'_, '_> {
                 );
             }
             let holder = (holders.len() <= 2).then_some(sent.to);
+            let step = if weight == Weight::Holder { step } else { step.clue() };
             last.insert((holder, is_saved, ahead.is_some()), step);
         }
         self.steps.extend(last.into_values());
@@ -594,6 +612,20 @@ mod tests {
         assert!(first(2, &[1]).contains("is seen to lead"));
         assert!(!first(1, &[1]).contains("is seen to lead"));
         assert!(!first(2, &[1, 1]).contains("is seen to lead"));
+    }
+
+    #[test]
+    fn a_commit_is_a_key_event_unless_the_entry_is_applied_at_once() {
+        let commits = EventKind::State(Change { commit: Some(2), ..Change::default() });
+        let applies = EventKind::Applied { index: 2, term: 1, command: "x".to_owned() };
+        let mut run = failed(vec![holds(&[1, 1]), commits, applies]);
+        let has_commit = |run: &Run| {
+            let events = happened::key_events(&happened::of(run, &Raft), None);
+            events.iter().any(|event| event.text.contains("has committed"))
+        };
+        assert!(has_commit(&run));
+        run.events[2].at = run.events[1].at + 5;
+        assert!(!has_commit(&run));
     }
 
     #[test]

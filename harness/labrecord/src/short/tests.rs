@@ -99,9 +99,16 @@ fn general_advice_gives_way_to_events() {
     let mut record = failed("a fact", "");
     record.report.as_mut().unwrap().title = "two leaders in one term".to_owned();
     record.part = "3C".to_owned();
-    assert!(short(&record, 12).contains("symptoms.md"));
+    assert!(!short(&record, 12).contains(CUT));
     let report = short(&with_events(record, &[5, 6, 7, 8, 9]), 12);
-    assert!(report.contains("  advice ") && report.matches("  step ").count() == 5, "{report}");
+    assert!(report.contains("symptoms.md") && report.matches("  step ").count() == 5, "{report}");
+}
+
+#[test]
+fn fields_are_not_cut_to_one_line() {
+    let mut record = failed("a fact", "a hint");
+    record.details.key_fields = Some("of S0:\nnext=4".to_owned());
+    assert!(short(&record, 8).contains("next=4") && !short(&record, 7).contains("fields"));
 }
 
 #[test]
