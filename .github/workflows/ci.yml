@@ -15,11 +15,11 @@ jobs:
       matrix:
         # Every stage of .ci/run. Those of one job share a build.
         stages:
-          - test packages
+          - test
           - e2e
           - lint
           - determinism seeds browser
-          - solutions mutants
+          - mutants
           - book
     env:
       CARGO_INCREMENTAL: "0"
