@@ -4,9 +4,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use labrt::sim::{self, Backend, Config, FailureKind, run};
-use labrt::sync::{Condvar, Mutex, Once, RwLock};
+use labrt::sync::{Mutex, Once, RwLock};
 use labrt::thread;
-use labrt::time::{Instant, SystemTime, sleep};
+use labrt::time::{Instant, sleep};
 
 use crate::MS;
 
@@ -68,11 +68,11 @@ fn a_thread_that_escapes_a_run_is_not_outside_it() {
     let calls: [fn(); 9] = [
         || sleep(MS),
         || _ = Instant::now(),
-        || _ = SystemTime::now(),
+        || _ = labrt::time::SystemTime::now(),
         || _ = thread::spawn(|| ()),
         || _ = thread::current(),
         || _ = Mutex::new(()).lock(),
-        || _ = Condvar::new().notify_all(),
+        || _ = labrt::sync::Condvar::new().notify_all(),
         || _ = labrt::rand::random::<u8>(),
         thread::yield_now,
     ];
