@@ -93,7 +93,7 @@ pub struct Details {
     /// The blamed server's own fields, as the report shows them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fields: Option<String>,
-    /// The few of those fields that the failure concerns, as a short report shows them.
+    /// The few fields of that server that the failure concerns, as a short report shows them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_fields: Option<String>,
 }

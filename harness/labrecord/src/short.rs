@@ -6,8 +6,10 @@
 //! 1. The first line of each text, and the commands.
 //! 2. Further lines of each text in turn, up to its usual length.
 //! 3. The most important event, and the others that are not routine.
-//! 4. The fields, and the rest of the texts.
+//! 4. The fields, the rest of the texts, and the whole advice instead of its link.
 //! 5. The routine events.
+
+use std::mem;
 
 use crate::explained::preface;
 use crate::finding::{Source, choose};
@@ -117,6 +119,15 @@ impl<'a> Short<'a> {
         }
     }
 
+    /// Replaces the last text, if the new one fits.
+    fn replace_last(&mut self, text: Text) {
+        let last = self.texts.len() - 1;
+        let old = mem::replace(&mut self.texts[last], text);
+        if !self.fits() {
+            self.texts[last] = old;
+        }
+    }
+
     fn add_fields(&mut self) {
         // A first line alone is mostly the heading.
         for count in [self.fields.usual, 2, 0] {
@@ -152,6 +163,8 @@ impl RunRecord {
         }
 
         let fields = self.details.key_fields.as_deref().unwrap_or_default();
+        let advice = advice::of(self).unwrap_or_default();
+        let link = advice.lines().last().unwrap_or_default();
         let mut short = Short {
             room,
             texts: self.texts(report),
@@ -159,6 +172,8 @@ impl RunRecord {
             fields: Text::optional("fields", fields, 3),
             ending: more + &rerun_line(&report.rerun) + "\n",
         };
+        // Advice is not from this run, so it gives way to what is. Its link leads to the rest.
+        short.texts.push(Text::labelled("advice", link, 1));
         let events = self.candidates();
 
         short.lengthen(|text| text.usual);
@@ -166,6 +181,9 @@ impl RunRecord {
         short.add_events(events.iter().copied().filter(|event| !event.is_routine));
         short.add_fields();
         short.lengthen(|_| usize::MAX);
+        if !advice.is_empty() {
+            short.replace_last(Text::whole(&labelled_line("advice", &advice)));
+        }
         short.add_events(events);
         short.render()
     }
@@ -211,12 +229,6 @@ impl RunRecord {
         texts.extend(warnings.map(|warning| Text::optional("warning", &warning, 4)));
         texts.extend(self.spec.iter().map(|refusal| Text::optional("spec", refusal, 0)));
         texts.extend(self.lost.iter().map(|lost| Text::optional("lost", lost, 4)));
-        // Advice is not from this run, so it gives way to what is. Its link leads to the rest.
-        if let Some(advice) = advice::of(self)
-            && let Some((questions, link)) = advice.rsplit_once('\n')
-        {
-            texts.extend([Text::labelled("advice", questions, 1), Text::labelled("", link, 1)]);
-        }
         texts
     }
 }

@@ -411,13 +411,13 @@ impl Tagger<'_, '_> {
         let what = format!("has committed up to i{}", new.commit);
         self.add_caused(event, weight, &what, Weight::History);
 
-        // If the server applies the entry at once, that step says as much.
+        // If the server commits no further, and applies the entry at once, that step says as much.
         let applies = |other: &Event| {
             other.server == event.server
                 && other.at.abs_diff(event.at) < AT_ONCE
                 && matches!(other.what, EventKind::Applied { index, .. } if Some(index) == self.index)
         };
-        if self.subject.events(self.group.run).any(applies) {
+        if self.index == Some(new.commit) && self.subject.events(self.group.run).any(applies) {
             self.mark_last(Interest::Filler);
         }
     }
@@ -440,6 +440,9 @@ impl Tagger<'_, '_> {
                 matches!(event.what, EventKind::Saved { same: false, snapshot: 1.., .. })
                     && handling.contains(&event.at)
             });
+            let is_delivered = own.clone().any(|event| {
+                matches!(event.what, EventKind::Installed { .. }) && event.at >= arrived
+            });
             let applied = own.filter(|event| event.at < arrived).rev().find_map(delivered_index);
             let ahead = applied.filter(|index| {
                 is_saved && sent.request.snapshot.is_some_and(|end| end.0 < *index)
@@ -459,7 +462,7 @@ impl Tagger<'_, '_> {
                 );
             }
             let holder = (holders.len() <= 2).then_some(sent.to);
-            let step = if weight == Weight::Holder { step } else { step.clue() };
+            let step = if is_delivered || weight == Weight::Holder { step } else { step.clue() };
             last.insert((holder, is_saved, ahead.is_some()), step);
         }
         self.steps.extend(last.into_values());
@@ -554,7 +557,7 @@ fn log(state: &State) -> String {
 #[cfg(test)]
 mod tests {
     use labpage::happened;
-    use labrecord::model::{Change, Run};
+    use labrecord::model::{Call, Change, Fate, Leg, Run};
 
     use super::*;
 
@@ -626,6 +629,28 @@ mod tests {
         assert!(has_commit(&run));
         run.events[2].at = run.events[1].at + 5;
         assert!(!has_commit(&run));
+    }
+
+    #[test]
+    fn a_snapshot_that_is_never_delivered_is_a_clue() {
+        let is_routine = |events| {
+            let content = Some(0);
+            let request = Leg { sent: 0, arrived: Some(0), fate: Fate::Usual, bytes: 1, content };
+            let call = Call { from: 1, to: 0, method: 0, request, reply: None, copies: Vec::new() };
+            let mut run = Run {
+                servers: 2,
+                peers: vec!["S0".to_owned(), "S1".to_owned()],
+                methods: vec!["Raft.InstallSnapshot".to_owned()],
+                contents: vec![r#"{"term":1}"#.to_owned()],
+                calls: vec![call],
+                ..failed(events)
+            };
+            run.verdict.as_mut().unwrap().subject.servers = vec![0];
+            let events = happened::key_events(&happened::of(&run, &Raft), None);
+            events.iter().find(|event| event.text.contains("InstallSnapshot")).unwrap().is_routine
+        };
+        assert!(!is_routine(Vec::new()));
+        assert!(is_routine(vec![EventKind::Installed { index: 2, term: 1 }]));
     }
 
     #[test]

@@ -99,9 +99,12 @@ fn general_advice_gives_way_to_events() {
     let mut record = failed("a fact", "");
     record.report.as_mut().unwrap().title = "two leaders in one term".to_owned();
     record.part = "3C".to_owned();
-    assert!(!short(&record, 12).contains(CUT));
+    assert!(short(&record, 12).contains("  advice     general"));
     let report = short(&with_events(record, &[5, 6, 7, 8, 9]), 12);
-    assert!(report.contains("symptoms.md") && report.matches("  step ").count() == 5, "{report}");
+    assert!(
+        report.contains("  advice     book/") && report.matches("  step ").count() == 5,
+        "{report}"
+    );
 }
 
 #[test]
