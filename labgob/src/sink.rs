@@ -17,11 +17,11 @@ pub(crate) fn write<T: Serialize + ?Sized>(
     output: &mut Vec<u8>,
     variants: Option<&mut Variants>,
 ) -> std::result::Result<(), String> {
-    let mut sink =
+    let sink =
         Sink { output: mem::take(output), variants, depth_left: MAX_DEPTH, empty_elements: 0 };
-    let written = value.serialize(&mut sink);
-    *output = sink.output;
-    written.map_err(|refusal| refusal.to_string())
+    // The earlier values must survive a panic in `serialize`.
+    let mut sink = mem::DropGuard::new(sink, |sink| *output = sink.output);
+    value.serialize(&mut *sink).map_err(|refusal| refusal.to_string())
 }
 
 /// The output, and the state of the reader's limits.

@@ -308,3 +308,18 @@ proptest! {
         prop_assert_eq!(labgob::try_to_bytes(&value, None).ok(), is_readable.then_some(bytes));
     }
 }
+
+#[test]
+fn an_encoder_keeps_its_values_after_a_panic() {
+    struct Panics;
+    impl serde::Serialize for Panics {
+        fn serialize<S: serde::Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
+            panic!("on purpose")
+        }
+    }
+    let mut encoder = labgob::Encoder::new();
+    encoder.encode(&7_u8);
+    let encode = std::panic::AssertUnwindSafe(|| _ = encoder.encode(&Panics));
+    assert!(std::panic::catch_unwind(encode).is_err());
+    assert_eq!(encoder.finish(), [7]);
+}
