@@ -28,7 +28,7 @@ const JUST_BEFORE: Micros = 2_000;
 const CUT: &str = " ...";
 
 /// A text whose first lines are shown.
-#[derive(Clone)]
+#[derive(Default)]
 struct Text {
     lines: Vec<String>,
     /// The number of lines that take priority over events.
@@ -79,10 +79,13 @@ impl Text {
 }
 
 /// A short report, while its rows are handed out.
+#[derive(Default)]
 struct Short<'a> {
     room: usize,
     /// The texts above the events.
     texts: Vec<Text>,
+    /// It is not from this run, so it gives way to what is. Its link leads to the rest.
+    advice: String,
     events: Vec<&'a KeyEvent>,
     fields: Text,
     /// The last lines, which are never cut.
@@ -119,12 +122,11 @@ impl<'a> Short<'a> {
         }
     }
 
-    /// Replaces the last text, if the new one fits.
-    fn replace_last(&mut self, text: Text) {
-        let last = self.texts.len() - 1;
-        let old = mem::replace(&mut self.texts[last], text);
+    /// Shows the whole advice instead of its link, if it fits.
+    fn add_advice(&mut self, advice: &str) {
+        let link = mem::replace(&mut self.advice, advice_lines(advice));
         if !self.fits() {
-            self.texts[last] = old;
+            self.advice = link;
         }
     }
 
@@ -140,6 +142,7 @@ impl<'a> Short<'a> {
 
     fn render(&self) -> String {
         let mut text: String = self.texts.iter().map(Text::render).collect();
+        text += &self.advice;
         let mut events = self.events.clone();
         events.sort_by_key(|event| event.order);
         for event in events {
@@ -164,16 +167,14 @@ impl RunRecord {
 
         let fields = self.details.key_fields.as_deref().unwrap_or_default();
         let advice = advice::of(self).unwrap_or_default();
-        let link = advice.lines().last().unwrap_or_default();
         let mut short = Short {
             room,
             texts: self.texts(report),
+            advice: advice.lines().last().map_or_default(advice_lines),
             events: Vec::new(),
             fields: Text::optional("fields", fields, 3),
             ending: more + &rerun_line(&report.rerun) + "\n",
         };
-        // Advice is not from this run, so it gives way to what is. Its link leads to the rest.
-        short.texts.push(Text::labelled("advice", link, 1));
         let events = self.candidates();
 
         short.lengthen(|text| text.usual);
@@ -181,9 +182,7 @@ impl RunRecord {
         short.add_events(events.iter().copied().filter(|event| !event.is_routine));
         short.add_fields();
         short.lengthen(|_| usize::MAX);
-        if !advice.is_empty() {
-            short.replace_last(Text::whole(&labelled_line("advice", &advice)));
-        }
+        short.add_advice(&advice);
         short.add_events(events);
         short.render()
     }
@@ -233,6 +232,10 @@ impl RunRecord {
     }
 }
 
+fn advice_lines(advice: &str) -> String {
+    if advice.is_empty() { String::new() } else { labelled_line("advice", advice) + "\n" }
+}
+
 /// Formats the command without line continuations if that saves a row. The terminal then breaks it.
 fn rerun_line(command: &str) -> String {
     let continued = command_line("rerun", command);
@@ -249,8 +252,7 @@ fn to_do_list(report: &Report, room: usize, more: String) -> String {
         return text.clone();
     }
     let texts = vec![Text::new(&list, room)];
-    let mut short =
-        Short { room, texts, events: Vec::new(), fields: Text::whole(""), ending: more };
+    let mut short = Short { room, texts, ending: more, ..Short::default() };
     short.lengthen(|text| text.usual);
     short.render()
 }
