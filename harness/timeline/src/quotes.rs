@@ -629,6 +629,10 @@ mod tests {
         assert!(has_commit(&run));
         run.events[2].at = run.events[1].at + 5;
         assert!(!has_commit(&run));
+
+        run.events[0].what = holds(&[1, 1, 1]);
+        run.events[1].what = EventKind::State(Change { commit: Some(3), ..Change::default() });
+        assert!(has_commit(&run), "the commit goes beyond the applied entry");
     }
 
     #[test]
