@@ -93,9 +93,9 @@ pub fn with_fields(page: &str, fields: &[Field], note: Option<&str>) -> Option<S
     Some(page.replacen(packed_data(page)?, &pack(&new), 1))
 }
 
-/// A run is repetitive, so it compresses well. Base64 needs no escaping in HTML.
+/// A run is repetitive, so the fastest level is enough: a failing test packs its page twice. Base64 needs no escaping in HTML.
 fn pack(json: &[u8]) -> String {
-    BASE64_STANDARD.encode(compress_to_vec_zlib(json, 6))
+    BASE64_STANDARD.encode(compress_to_vec_zlib(json, 1))
 }
 
 fn escape(text: &str) -> String {
