@@ -110,10 +110,10 @@ impl<'a> Short<'a> {
         }
     }
 
-    /// Adds those of the candidates that fit whole.
+    /// Adds those of the candidates that fit whole, unless the same line is already shown.
     fn add_events(&mut self, candidates: impl IntoIterator<Item = &'a KeyEvent>) {
         for event in candidates {
-            if !self.events.contains(&event) {
+            if self.events.iter().all(|shown| event_line(shown) != event_line(event)) {
                 self.events.push(event);
                 if !self.fits() {
                     self.events.pop();
@@ -145,10 +145,7 @@ impl<'a> Short<'a> {
         text += &self.advice;
         let mut events = self.events.clone();
         events.sort_by_key(|event| event.order);
-        for event in events {
-            // With its time as the label, an event takes fewer rows.
-            text += &(labelled_line(&seconds(event.at), &event.text) + "\n");
-        }
+        text.extend(events.into_iter().map(event_line));
         text + &self.fields.render() + &self.ending
     }
 }
@@ -230,6 +227,11 @@ impl RunRecord {
         texts.extend(self.lost.iter().map(|lost| Text::optional("lost", lost, 4)));
         texts
     }
+}
+
+/// With its time as the label, an event takes fewer rows.
+fn event_line(event: &KeyEvent) -> String {
+    labelled_line(&seconds(event.at), &event.text) + "\n"
 }
 
 fn advice_lines(advice: &str) -> String {

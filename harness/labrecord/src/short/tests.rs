@@ -52,6 +52,19 @@ fn spare_rows_go_to_further_events() {
 }
 
 #[test]
+fn an_event_that_repeats_a_line_takes_no_row() {
+    let mut record = with_events(failed("a fact", "a hint"), &[1, 2, 5]);
+    let event = record.details.key_events[0].clone();
+    record.details.key_events[1] = KeyEvent { order: 2, at: event.at + 1, ..event.clone() };
+    record.details.key_events[2].text = event.text;
+    let report = short(&record, 21);
+    assert!(
+        report.contains("a hint\n  1.000 s    step 1\n  5.000 s    step 1\n  more"),
+        "{report}"
+    );
+}
+
+#[test]
 fn every_report_fits_and_keeps_its_labels() {
     let long = "a few words\n".repeat(50);
     for text in [&long, &long.replace('\n', " "), &"x".repeat(50_000), &"長い ".repeat(500)] {
